@@ -19,7 +19,7 @@ struct latency {
 
 struct traffic {
     uint64_t requests[TRAFFIC_KINDS];
-    uint64_t bytes[TRAFFIC_KINDS]; /* 0 for a node of a release before 0.15.0. */
+    uint64_t bytes[TRAFFIC_KINDS];
     struct latency latency[TRAFFIC_KINDS]; /* Under load only a sample of the requests is timed. */
 };
 
@@ -34,7 +34,7 @@ uint64_t latency_percentile_us(const struct latency *l, unsigned percent);
 #define LATENCY_ROWS_MAX (TRAFFIC_BUCKETS + 1)
 /* Writes the histogram as rows of a report, and returns their number. */
 unsigned latency_to_rows(const struct latency *l, enum traffic_kind kind, struct ctrl_report_metric *ret_rows);
-/* Collects a report's rows. A node of a release before 0.8.0 reports no latency. */
+/* Collects a report's rows. */
 struct traffic traffic_from_rows(const struct ctrl_report_metric *rows, unsigned n);
 
 #endif

@@ -120,8 +120,7 @@ void data_dir_look(struct server *s)
 
 void data_dir_look_now(struct server *s)
 {
-    s->copies_on_write = vfs_posix_copies_on_write(s->data_dir);
-    if (s->copies_on_write)
+    if (vfs_posix_copies_on_write(s->data_dir))
         s->events.line(s->arg, "on ZFS and btrfs the node cannot hold its reserve against snapshots or a full pool: see rgkv-planning(7)");
     s->look_us = clock_now_us();
     look_work(&s->look);

@@ -19,7 +19,6 @@ struct server {
     struct vfs *vfs;
     struct ballast *ballast;
     struct headroom *headroom;
-    bool copies_on_write; /* The data directory is on ZFS or btrfs. */
     struct wal_spares *spares;
     struct server_events events;
     void *arg;

@@ -15,7 +15,6 @@
 #include "net/listener.h"
 #include "net/local.h"
 #include "store/extents/extent_table.h"
-#include "ctrl/near_limit_rows.h"
 
 #define SWEEP_MS 1000u
 #define DISK_THREADS 24u      /* long jobs (compact.c, prefetch.c) and installations take some of them, logs need the others */
@@ -369,7 +368,6 @@ static void tell_metrics(struct server *s)
         {0, CTRL_METRIC_LOOP_WORK, 0, lag_longest(&s->lag).worked_us},
         {0, CTRL_METRIC_ADDRESS_GONE, 0, s->address_gone},
         {0, CTRL_METRIC_BACKUP_TIMER, 0, backup_timer_is_enabled()},
-        {0, CTRL_METRIC_COPIES_ON_WRITE, 0, s->copies_on_write},
         {0, CTRL_METRIC_KEY, 0, cluster_key_id(s)},
         {0, CTRL_METRIC_KEYS_AGE, 0, s->keys ? key_list_age_us(s->keys) / 1000000 : 0},
     };
@@ -409,6 +407,7 @@ static enum rgkv_err start_node(struct server *s, const struct server_options *o
     memcpy(s->version, n.version, sizeof(s->version));
     (void)gethostname(n.host, sizeof(n.host));
     n.machine_id = machine_id(n.host);
+    n.copies_on_write = vfs_posix_copies_on_write(s->data_dir);
     n.seed = clock_random();
     n.boot = clock_random();
     n.now_us = clock_now_us();

@@ -27,7 +27,7 @@ extern const struct codec codec_range_wide_reply;                               
 extern const struct codec codec_range, codec_range_reply, codec_room;                       /* codec_raft.c */
 extern const struct codec codec_kv_request, codec_kv_reply, codec_notice, codec_recall, codec_pull, codec_pull_reply; /* codec_kv.c */
 extern const struct codec codec_admin_request, codec_admin_reply, codec_ctrl_read, codec_ctrl_text; /* codec_ctrl.c */
-extern const struct codec codec_poll, codec_view;                                           /* codec_view.c */
+extern const struct codec codec_poll, codec_view;                                           /* codec_poll.c, codec_view.c */
 extern const struct codec codec_found_ask, codec_found_state, codec_found, codec_found_ack; /* codec_found.c */
 extern const struct codec codec_survey, codec_extents_read;                                 /* codec_monitoring.c */
 extern const struct codec codec_recover;                                                    /* recover.c */

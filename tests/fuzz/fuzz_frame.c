@@ -41,13 +41,10 @@ static void decode_and_compare(struct bytes frame)
     struct arena a = {0};
     struct msg m;
     if (msg_decode(frame, &a, &m) == RGKV_OK) {
-        struct buf again = {0};
         size_t bytes = 0;
         gaps_note_msg(&m);
-        msg_encode(&m, &again);
-        ASSERT(bytes_eq(buf_bytes(&again), frame));
+        ASSERT(msg_is_canonical(&m, frame));
         ASSERT(frame_size(frame.data, &bytes) == RGKV_OK && bytes == frame.len);
-        buf_release(&again);
         msg_release(&m);
     }
     arena_release(&a);

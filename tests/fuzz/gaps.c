@@ -60,6 +60,7 @@ static bool is_ctrl_read(unsigned v) { return v >= CTRL_READ_CONFIG && v < CTRL_
 static bool is_ctrl_op(unsigned v) { return v >= CTRL_INIT && v <= CTRL_OP_LAST; }
 static bool is_machines_action(unsigned v) { return v <= MACHINES_ACTION_LAST; }
 static bool is_growth_action(unsigned v) { return v <= GROWTH_ACTION_LAST; }
+static bool is_directory_fact(unsigned v) { return v < DIRECTORY_FACT_COUNT; }
 static bool is_step_kind(unsigned v) { return v <= STEP_KIND_LAST; }
 bool is_admin_request(enum ctrl_op op) { return ctrl_op_admin(op) || op == CTRL_TRANSFER; }
 static bool is_admin_op(unsigned v) { return is_ctrl_op(v) && is_admin_request(v); }
@@ -103,6 +104,10 @@ static bool is_kv_command(unsigned v)
     X(CTRL_READ, CORPUS_FRAME, is_ctrl_read, "a read of enum ctrl_read")                                               \
     X(VIEW_FORMAT, CORPUS_FRAME, is_format, "a view of format")                                                        \
     X(VIEW_VOTE, CORPUS_FRAME, is_bool, "a view of a controller whose non_voter is")                                   \
+    X(VIEW_SHAPE, CORPUS_FRAME, is_bool, "a view whose `fields` is")                                                   \
+    X(REPORT_SHAPE, CORPUS_FRAME, is_bool, "a report whose `fields` is")                                               \
+    X(DIRECTORY, CORPUS_FRAME, is_directory_fact, "a report of enum directory_fact")                                   \
+    X(DISGUISED_DIRECTORY, CORPUS_FRAME, is_directory_fact, "a disguised report of enum directory_fact")               \
     X(KV_COMMAND, CORPUS_COMMAND, is_kv_command, "an entry of enum kv_command_kind")                                   \
     X(LOGGED_REQUEST, CORPUS_COMMAND, is_logged_op, "an entry of enum kv_op")                                          \
     X(LOGGED_FORMAT, CORPUS_COMMAND, is_logged_format, "a logged request that needs format")                           \
@@ -167,7 +172,13 @@ void gaps_note_msg(const struct msg *m)
         note(TOPIC_ADMIN_REQUEST, m->admin_request.command.op);
     } else if (m->kind == MSG_CTRL_READ) {
         note(TOPIC_CTRL_READ, m->ctrl_read.what);
+    } else if (m->kind == MSG_POLL && m->poll.has_report) {
+        note(TOPIC_REPORT_SHAPE, m->poll.fields);
+        ARRAY_FOR_EACH(const struct ctrl_report_replica, r, m->poll.report.replicas, m->poll.report.n_replicas)
+            ARRAY_FOR_EACH(const struct ctrl_report_directory, d, r->directories, r->n_directories)
+                note(m->poll.fields ? TOPIC_DIRECTORY : TOPIC_DISGUISED_DIRECTORY, d->fact);
     } else if (m->kind == MSG_VIEW && m->view.changed) {
+        note(TOPIC_VIEW_SHAPE, m->view.fields);
         note(TOPIC_VIEW_FORMAT, m->view.view.format);
         for (unsigned i = 0; i < m->view.view.n_controllers; i++)
             note(TOPIC_VIEW_VOTE, m->view.view.controllers[i].non_voter);

@@ -55,6 +55,18 @@ static void offer_msg(struct writer *w, const struct msg *m)
     buf_release(&frame);
 }
 
+static void offer_report(struct writer *w, bool fields, enum directory_fact fact)
+{
+    struct ctrl_report_directory d = {fact, .used_bytes = 9, .limit_bytes = 10, .name = "d"};
+    const struct ctrl_report_replica replica = {.gid = 1, .fork = {1, 2, 3}, .n_directories = 1, .directories = &d};
+    struct msg m = {.kind = MSG_POLL, .poll = {.fields = fields, .has_report = true}};
+    d.snapshot[0] = fact == DIRECTORY_ROLLBACK ? 's' : 0;
+    m.poll.report = (struct ctrl_report){.node = 1, .n_replicas = 1, .replicas = &replica, .format = FORMAT_NEWEST};
+    m.poll.report.old_copies = &(struct old_copy){.gid = 2};
+    m.poll.report.n_old_copies = 1;
+    offer_msg(w, &m);
+}
+
 void frame_kind_seeds(const char *dir)
 {
     struct writer w = writer_for(dir, CORPUS_FRAME);
@@ -65,6 +77,8 @@ void frame_kind_seeds(const char *dir)
                      .view = {.changed = true, .view = {.format = FORMAT_MACHINES, .n_controllers = 2}}};
     m.view.view.controllers[1].non_voter = true;
     offer_msg(&w, &m);
+    for (unsigned i = 0; i < 2 * DIRECTORY_FACT_COUNT; i++)
+        offer_report(&w, i % 2, i / 2);
     while (draw(&w)) {
         random_msg(&w.prng, 1 + w.draws % (MSG_KIND_COUNT - 1), &w.arena, &m);
         offer_msg(&w, &m);

@@ -266,6 +266,7 @@ void world_bind(struct world *w, uint64_t gid, uint64_t first)
         const struct ctrl_group *g = ctrl_view_group(ctrl_view(w->c), gid);
         struct ctrl_command k = {.op = CTRL_BIND, .gid = gid, .incarnation = g->incarnation, .node = first + i};
         k.member = g->members[i].id;
+        k.epoch = ctrl_view(w->c)->format;
         memcpy(k.addr, g->members[i].addr, sizeof(k.addr));
         assert_int_equal(world_do(w, k).err, RGKV_OK);
     }

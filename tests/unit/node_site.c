@@ -147,7 +147,7 @@ uint64_t site_metric(struct site *s, enum ctrl_metric id)
     struct arena arena = {0};
     struct ctrl_report report;
     uint64_t value = UINT64_MAX;
-    metrics_report(s->w.n, false, (const struct disk_signs[REPLICAS_MAX]){0}, &arena, &report);
+    metrics_report(s->w.n, false, &arena, &report);
     for (unsigned i = 0; i < report.n_metrics; i++)
         if (report.metrics[i].id == id)
             value = report.metrics[i].value;

@@ -207,6 +207,27 @@ static bool admin_reply_eq(const struct msg_admin_reply *a, const struct msg_adm
     return EQ(result.err) && EQ(result.config_num) && EQ_TEXT(result.why) && EQ(result.duplicate) && EQ_TEXT(leader_addr);
 }
 
+static bool directory_eq(const struct ctrl_report_directory *a, const struct ctrl_report_directory *b)
+{
+    return EQ(fact) && EQ(shard) && EQ(used_bytes) && EQ(limit_bytes) && EQ_TEXT(name) && EQ_TEXT(snapshot);
+}
+
+static bool replica_facts_eq(const struct ctrl_report_replica *a, const struct ctrl_report_replica *b)
+{
+    bool eq = EQ(disk_flags) && EQ(awaits_space) && EQ(returning_stamp_us) && EQ(fork.parent) && EQ(fork.index) &&
+              EQ(fork.term) && EQ(dropped_epoch) && EQ(n_directories);
+    for (unsigned i = 0; eq && i < a->n_directories; i++)
+        eq = directory_eq(&a->directories[i], &b->directories[i]);
+    return eq;
+}
+
+static bool node_facts_eq(const struct ctrl_report *a, const struct ctrl_report *b)
+{
+    return EQ(format) && EQ(machine_id) && EQ(mended_boot) && EQ(write_min_us) && EQ(write_max_us) && EQ(waits_for_read) &&
+           EQ(copies_on_write) && EQ(n_old_copies) &&
+           (!a->n_old_copies || !memcmp(a->old_copies, b->old_copies, a->n_old_copies * sizeof(*a->old_copies)));
+}
+
 static bool replica_eq(const struct ctrl_report_replica *a, const struct ctrl_report_replica *b)
 {
     bool eq = EQ(gid) && EQ(incarnation) && EQ(member) && EQ(leader) && EQ(term) && EQ(applied) && EQ(leader_member) &&
@@ -225,8 +246,8 @@ static bool report_eq(const struct ctrl_report *a, const struct ctrl_report *b)
 {
     bool eq = EQ(node) && EQ_TEXT(addr) && EQ_TEXT(version) && EQ(boot_us) && EQ(disk_free) && EQ(disk_total) && EQ(memory_bytes) && EQ(stall_us) && EQ(n_replicas);
     for (unsigned i = 0; eq && i < a->n_replicas; i++)
-        eq = replica_eq(&a->replicas[i], &b->replicas[i]);
-    eq = eq && EQ(n_metrics);
+        eq = replica_eq(&a->replicas[i], &b->replicas[i]) && replica_facts_eq(&a->replicas[i], &b->replicas[i]);
+    eq = eq && node_facts_eq(a, b) && EQ(n_metrics);
     for (unsigned i = 0; eq && i < a->n_metrics; i++)
         eq = EQ(metrics[i].scope) && EQ(metrics[i].id) && EQ(metrics[i].label) && EQ(metrics[i].value);
     return eq;
@@ -234,14 +255,15 @@ static bool report_eq(const struct ctrl_report *a, const struct ctrl_report *b)
 
 static bool poll_eq(const struct msg_poll *a, const struct msg_poll *b)
 {
-    return EQ(version) && EQ(hold_us) && EQ(delta) && EQ(has_report) && report_eq(&a->report, &b->report);
+    return EQ(version) && EQ(hold_us) && EQ(delta) && EQ(fields) && EQ(has_report) && report_eq(&a->report, &b->report);
 }
 
 static bool members_eq(const struct ctrl_member *as, const struct ctrl_member *bs, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
         const struct ctrl_member *a = &as[i], *b = &bs[i];
-        if (!(EQ(id) && EQ(node) && EQ(founding) && EQ(state) && EQ(shares_machine) && EQ(paced) && EQ_TEXT(addr)))
+        if (!(EQ(id) && EQ(node) && EQ(founding) && EQ(state) && EQ(non_voter) && EQ(unsound) && EQ(shares_machine) &&
+              EQ(paced) && EQ_TEXT(addr)))
             return false;
     }
     return true;
@@ -249,7 +271,8 @@ static bool members_eq(const struct ctrl_member *as, const struct ctrl_member *b
 
 static bool group_eq(const struct ctrl_group *a, const struct ctrl_group *b)
 {
-    return EQ(gid) && EQ(incarnation) && EQ(in_config) && EQ(founded) && EQ(n) && members_eq(a->members, b->members, a->n);
+    return EQ(gid) && EQ(incarnation) && EQ(in_config) && EQ(founded) && EQ(recovery.id) && EQ(recovery.running) &&
+           EQ(n) && members_eq(a->members, b->members, a->n);
 }
 
 static bool shard_eq(const struct ctrl_shard *a, const struct ctrl_shard *b)
@@ -265,7 +288,8 @@ static bool tombstone_eq(const struct ctrl_tombstone *a, const struct ctrl_tombs
 static bool view_eq(const struct ctrl_view *a, const struct ctrl_view *b)
 {
     bool eq = EQ(cluster) && EQ(version) && EQ(format) && EQ(config_num) && EQ(nshards) && EQ(n_groups) && EQ(n_controllers) &&
-              EQ(founding_format) && EQ(abandon_version) && EQ(balancing_target) && EQ(n_tombstones) &&
+              EQ(founding_format) && EQ(abandon_version) && EQ(balancing_target) && EQ(recovery.id) &&
+              EQ(recovery.running) && EQ(n_tombstones) &&
               members_eq(a->controllers, b->controllers, a->n_controllers);
     for (unsigned i = 0; eq && i < a->nshards; i++)
         eq = shard_eq(&a->shards[i], &b->shards[i]);
@@ -278,7 +302,7 @@ static bool view_eq(const struct ctrl_view *a, const struct ctrl_view *b)
 
 static bool msg_view_eq(const struct msg_view *a, const struct msg_view *b)
 {
-    return EQ(err) && EQ_TEXT(leader_addr) && EQ(time_us) && EQ(changed) && view_eq(&a->view, &b->view) && EQ(changes.digest) &&
+    return EQ(err) && EQ_TEXT(leader_addr) && EQ(time_us) && EQ(changed) && EQ(fields) && view_eq(&a->view, &b->view) && EQ(changes.digest) &&
            (!a->changes.digest || bytes_eq(bytes_of(a->changes.numbers, a->view.nshards * 4), bytes_of(b->changes.numbers, b->view.nshards * 4)));
 }
 
@@ -379,4 +403,18 @@ bool msg_eq(const struct msg *a, const struct msg *b)
     case MSG_KIND_COUNT: break;
     }
     return false;
+}
+
+bool msg_is_canonical(const struct msg *m, struct bytes frame)
+{
+    struct buf again = {0};
+    struct arena a = {0};
+    struct msg same;
+    msg_encode(m, &again);
+    bool is_canonical = bytes_eq(buf_bytes(&again), frame);
+    if (!is_canonical && m->kind == MSG_POLL && m->poll.has_report && !m->poll.fields)
+        is_canonical = again.len <= frame.len && msg_decode(buf_bytes(&again), &a, &same) == RGKV_OK && msg_eq(m, &same);
+    arena_release(&a);
+    buf_release(&again);
+    return is_canonical;
 }

@@ -630,21 +630,78 @@ static struct ctrl_report_replica random_report_replica(struct prng *p, struct a
     return r;
 }
 
-static void random_report(struct prng *p, struct arena *a, struct ctrl_report *r)
+static void random_name(struct prng *p, char *name, unsigned len_max)
+{
+    for (unsigned i = 0, len = 1 + random_count(p, len_max - 1); i < len; i++)
+        name[i] = (char)prng_between(p, '/' + 1, UINT8_MAX);
+}
+
+static void random_directory(struct prng *p, struct ctrl_report_directory *d)
+{
+    *d = (struct ctrl_report_directory){.fact = prng_below(p, DIRECTORY_FACT_COUNT)};
+    random_name(p, d->name, KEY_COMPONENT_BYTES_MAX);
+    if (d->fact == DIRECTORY_ROLLBACK)
+        random_name(p, d->snapshot, UINT8_MAX);
+    if (d->fact == DIRECTORY_ROLLBACK || d->fact == DIRECTORY_SILENT_OWNER)
+        return;
+    d->used_bytes = random_number(p) >> 1;
+    if (d->fact == DIRECTORY_LARGEST)
+        d->shard = (uint32_t)prng_below(p, NSHARDS_MAX);
+    else
+        d->limit_bytes = random_number(p) | 1;
+}
+
+static void random_replica_facts(struct prng *p, struct arena *a, unsigned directories_max, struct ctrl_report_replica *r)
+{
+    r->disk_flags = random_number(p);
+    r->awaits_space = random_bool(p);
+    r->returning_stamp_us = random_number(p);
+    r->fork = (struct recovery_fork){random_number(p), random_number(p), random_number(p)};
+    r->dropped_epoch = random_number(p);
+    r->n_directories = random_count(p, directories_max);
+    struct ctrl_report_directory *directories = arena_alloc(a, r->n_directories * sizeof(*directories));
+    for (unsigned i = 0; i < r->n_directories; i++)
+        random_directory(p, &directories[i]);
+    r->directories = directories;
+}
+
+static void random_node_facts(struct prng *p, struct arena *a, unsigned old_copies_max, struct ctrl_report *r)
+{
+    r->format = (uint32_t)prng_between(p, FORMAT_FLOOR, UINT8_MAX);
+    r->machine_id = random_number(p);
+    r->mended_boot = random_number(p);
+    r->write_min_us = random_number(p);
+    r->write_max_us = random_number(p);
+    r->waits_for_read = random_bool(p);
+    r->copies_on_write = random_bool(p);
+    r->n_old_copies = random_count(p, old_copies_max);
+    struct old_copy *copies = arena_alloc(a, r->n_old_copies * sizeof(*copies));
+    for (unsigned i = 0; i < r->n_old_copies; i++)
+        copies[i] = (struct old_copy){random_number(p), random_number(p), random_number(p), random_number(p),
+                                      random_number(p), random_number(p), random_number(p), random_number(p)};
+    r->old_copies = copies;
+}
+
+/* Without `fields`, the facts and the metrics must fit into one table together. */
+static void random_report(struct prng *p, struct arena *a, bool fields, struct ctrl_report *r)
 {
     unsigned n = random_count(p, REPLICAS_MAX);
     struct ctrl_report_replica *replicas = n ? arena_alloc(a, n * sizeof(*replicas)) : NULL;
     for (unsigned i = 0; i < n; i++)
         replicas[i] = random_report_replica(p, a);
-    unsigned n_metrics = random_count(p, METRICS_PER_REPORT_MAX);
+    for (unsigned i = 0; i < (fields ? n : MIN(n, 4u)); i++)
+        random_replica_facts(p, a, fields ? REPORT_DIRECTORIES_MAX / REPLICAS_MAX : 2, &replicas[n - 1 - i]);
+    unsigned n_metrics = random_count(p, fields ? METRICS_PER_REPORT_MAX : METRICS_PER_REPORT_MAX / 4);
     struct ctrl_report_metric *metrics = n_metrics ? arena_alloc(a, n_metrics * sizeof(*metrics)) : NULL;
     for (unsigned i = 0; i < n_metrics; i++)
-        metrics[i] = (struct ctrl_report_metric){random_u32(p), random_u32(p), random_number(p), random_number(p)};
+        metrics[i] = (struct ctrl_report_metric){random_u32(p), fields ? random_u32(p) : random_u32(p) | 0x80,
+                                                 random_number(p), random_number(p)};
     *r = (struct ctrl_report){.node = random_number(p), .boot_us = random_number(p), .disk_free = random_number(p),
                               .disk_total = random_number(p), .memory_bytes = random_number(p), .stall_us = random_number(p),
                               .n_replicas = n, .replicas = replicas, .n_metrics = n_metrics, .metrics = metrics};
     RANDOM_TEXT(p, r->addr);
     RANDOM_TEXT(p, r->version);
+    random_node_facts(p, a, fields ? REPLICAS_MAX : 8, r);
 }
 
 static void random_poll(struct prng *p, struct arena *a, struct msg_poll *q)
@@ -652,9 +709,10 @@ static void random_poll(struct prng *p, struct arena *a, struct msg_poll *q)
     q->version = random_number(p);
     q->hold_us = random_number(p);
     q->delta = random_bool(p);
+    q->fields = random_bool(p);
     q->has_report = random_bool(p);
     if (q->has_report)
-        random_report(p, a, &q->report);
+        random_report(p, a, q->fields, &q->report);
 }
 
 /* ---- view ---- */
@@ -677,14 +735,10 @@ static void random_group(struct prng *p, uint64_t gid, struct ctrl_group *g)
 static void random_view(struct prng *p, struct arena *a, struct ctrl_view *v)
 {
     *v = (struct ctrl_view){.cluster = random_number(p), .version = random_number(p), .config_num = random_number(p),
-                            .format = (uint32_t)prng_between(p, FORMAT_FIRST, FORMAT_NEWEST),
+                            .format = (uint32_t)prng_between(p, random_bool(p) ? FORMAT_FLOOR : FORMAT_FIRST, FORMAT_NEWEST),
                             .nshards = random_count(p, NSHARDS_MAX), .n_groups = random_count(p, GROUPS_MAX),
                             .n_controllers = random_count(p, MEMBERS_MAX),
                             .n_tombstones = random_count(p, VIEW_TOMBSTONES_MAX)};
-    if (v->format >= FORMAT_RESERVES && v->n_tombstones < VIEW_TOMBSTONES_MAX && random_bool(p))
-        v->founding_format = FORMAT_RESERVES;
-    v->abandon_version = v->founding_format && v->n_tombstones < 100 ? v->version : 0;
-    v->balancing_target = v->format >= FORMAT_UPKEEP && v->n_tombstones < 100 ? v->config_num : 0;
     v->shards = arena_alloc(a, v->nshards * sizeof(*v->shards));
     v->groups = arena_alloc(a, v->n_groups * sizeof(*v->groups));
     v->tombstones = arena_alloc(a, v->n_tombstones * sizeof(*v->tombstones));
@@ -692,14 +746,36 @@ static void random_view(struct prng *p, struct arena *a, struct ctrl_view *v)
         v->shards[i] = (struct ctrl_shard){random_number(p), random_number(p), random_number(p), random_bool(p), random_number(p)};
     for (unsigned i = 0; i < v->n_controllers; i++)
         random_member(p, &v->controllers[i]);
-    if (v->format >= FORMAT_HEALTH && v->n_controllers > 1 && v->n_tombstones + 2 <= VIEW_TOMBSTONES_MAX)
-        v->controllers[0].shares_machine = v->controllers[v->n_controllers - 1].shares_machine = true;
-    if (v->format >= FORMAT_GROWTH && v->n_controllers && v->n_tombstones + 3 <= VIEW_TOMBSTONES_MAX)
-        v->controllers[0].paced = true;
     for (unsigned i = 0; i < v->n_groups; i++)
         random_group(p, (i ? v->groups[i - 1].gid : 0) + prng_between(p, 1, 1000), &v->groups[i]);
     for (unsigned i = 0; i < v->n_tombstones; i++)
         v->tombstones[i] = (struct ctrl_tombstone){random_number(p), random_number(p), random_number(p) | 1, random_number(p)};
+}
+
+static void random_marks(struct prng *p, struct ctrl_member *members, unsigned n, struct ctrl_recovery *recovery)
+{
+    recovery->id = random_bool(p) ? random_number(p) : 0;
+    recovery->running = recovery->id && random_bool(p);
+    ARRAY_FOR_EACH(struct ctrl_member, m, members, n) {
+        m->non_voter = random_bool(p);
+        m->unsound = random_bool(p);
+        m->shares_machine = random_bool(p);
+        m->paced = random_bool(p);
+    }
+}
+
+/* Without `fields`, the facts take the room of tombstones: up to 5 for each group, and 8 for the rest. */
+static void random_view_facts(struct prng *p, bool fields, struct ctrl_view *v)
+{
+    if (!fields && (v->format < FORMAT_FLOOR || v->n_tombstones + 8 > VIEW_TOMBSTONES_MAX))
+        return;
+    unsigned n_groups = fields ? v->n_groups : MIN(v->n_groups, (VIEW_TOMBSTONES_MAX - v->n_tombstones - 8) / 5);
+    v->founding_format = (uint32_t)prng_below(p, v->format + 1);
+    v->abandon_version = random_number(p);
+    v->balancing_target = random_number(p);
+    random_marks(p, v->controllers, v->n_controllers, &v->recovery);
+    ARRAY_FOR_EACH(struct ctrl_group, g, v->groups, n_groups)
+        random_marks(p, g->members, g->n, &g->recovery);
 }
 
 static void random_msg_view(struct prng *p, struct arena *a, struct msg_view *v)
@@ -708,8 +784,11 @@ static void random_msg_view(struct prng *p, struct arena *a, struct msg_view *v)
     RANDOM_TEXT(p, v->leader_addr);
     v->time_us = random_number(p);
     v->changed = random_bool(p);
-    if (v->changed)
+    v->fields = v->changed && random_bool(p);
+    if (v->changed) {
         random_view(p, a, &v->view);
+        random_view_facts(p, v->fields, &v->view);
+    }
     if (!v->changed || random_bool(p))
         return;
     v->changes = (struct view_changes){.digest = random_number(p) | 2, .numbers = arena_alloc(a, (v->view.nshards + 1) * sizeof(uint32_t))};

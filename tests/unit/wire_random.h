@@ -16,6 +16,9 @@ uint64_t random_number(struct prng *p);                                 /* often
 struct bytes random_bytes(struct prng *p, struct arena *a, size_t max); /* mostly short */
 
 bool msg_eq(const struct msg *a, const struct msg *b);
+/* True if `m`, which was decoded from `frame`, is encoded as that frame again. The previous release orders the rows of a
+ * report in its own way, so a report with disguises must only keep its meaning. */
+bool msg_is_canonical(const struct msg *m, struct bytes frame);
 bool kv_command_eq(const struct kv_command *a, const struct kv_command *b);
 bool ctrl_command_eq(const struct ctrl_command *a, const struct ctrl_command *b);
 bool manifest_eq(const struct manifest *a, const struct manifest *b);

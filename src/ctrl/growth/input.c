@@ -37,7 +37,7 @@ static bool is_healthy(const struct fleet *f, uint64_t node)
     const struct plan_node *n = fleet_report(f, node);
     const struct machine_record *m = machines_record(f->stored, node);
     uint64_t stalled_at_us = fleet_watch(f, node).stalled_at_us;
-    return n && m && n->report.addr[0] && !strcmp(m->addr, n->report.addr) && n->format >= f->view->format &&
+    return n && m && n->report.addr[0] && !strcmp(m->addr, n->report.addr) && n->report.format >= f->view->format &&
            plan_node_signs(n).disk.wait_us < HEALTH_HANG_US && !fleet_port_is_closed(f, node) &&
            !fleet_predecessor(f, node) && (!stalled_at_us || f->now_us >= stalled_at_us + STALL_SHUNNED_US);
 }
@@ -267,7 +267,7 @@ struct missing_copies growth_missing_copies(const struct fleet *f)
 
 /* ---- obstacles ---- */
 
-/* The first report of an older node lacks the size of its disk, which would then count as full. */
+/* A disk whose size is not reported would count as full. */
 static bool sizes_are_known(const struct fleet *f, const struct ctrl_group *g, const struct plan_leader *leader)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {

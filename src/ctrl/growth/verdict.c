@@ -154,7 +154,7 @@ static struct growth_step next_drain(const struct fleet *f, const struct layout 
 
 static bool can_step_aside(const struct fleet *f)
 {
-    return f->view->format >= FORMAT_UPKEEP && !f->growth->running[SLOT_ASIDE].kind && !MUTANT(drain_cancels_step);
+    return !f->growth->running[SLOT_ASIDE].kind && !MUTANT(drain_cancels_step);
 }
 
 struct growth_step step_drain_beside(const struct fleet *f, const struct layout *l, const struct step_timers *t)
@@ -196,8 +196,7 @@ static bool needs_successor(const struct fleet *f, const struct ctrl_group *g, c
            plan_member_ailment(f->plan, g, m->id, f->now_us) == AILMENT_DAMAGED;
 }
 
-/* A group changes one member at a time. Before FORMAT_UPKEEP, a successor also keeps the healing of the old member's
- * machine from beginning, and so delays that machine's other groups. */
+/* A group changes one member at a time. */
 static bool blocks_member(const struct fleet *f, const struct step_timers *t, const struct ctrl_group *g)
 {
     const struct ctrl_member *old = growth_step_replaced(f->view, &t->step);
@@ -206,8 +205,7 @@ static bool blocks_member(const struct fleet *f, const struct step_timers *t, co
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
         if (m->state == CTRL_MEMBER_IN && (m != old || t->is_stuck) && needs_successor(f, g, m))
             return true;
-    return f->view->format < FORMAT_UPKEEP && fleet_is_overdue(f, old->node) && !fleet_departs(f, old->node) &&
-           (t->is_stuck || fleet_seats(f, old->node).data > 1);
+    return false;
 }
 
 /* A drain that would lack room anyway does not count, because balancing may make that room. */

@@ -34,9 +34,9 @@ struct inventory_machine {
 struct inventory_mount {
     uint64_t client; /* The client id. It is never shown, because it gives access to the mount's sessions. */
     struct machine_name name;
-    char release[RELEASE_BYTES_MAX]; /* "": before 0.8.0. */
+    char release[RELEASE_BYTES_MAX]; /* "": not known. */
     bool has_credential;
-    bool is_described; /* False for a mount of an older release: only `locks=local` is known of its description. */
+    bool is_described; /* False in the stored record of a mount that sent no presence: only `locks=local` is known of its description. */
     struct mount_description description;
     bool taken_over;         /* A later mount has taken its volume. */
     uint64_t silent_since_s; /* When the mount stopped polling the controller. 0: it still polls. */

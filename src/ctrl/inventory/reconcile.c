@@ -60,12 +60,6 @@ static void follow_name(struct round *r, struct inventory_machine *m)
         add_event(r, (struct inventory_event){.kind = INVENTORY_MOVED, .machine = old, .successor = m->name});
 }
 
-static void follow_machine_id(const struct round *r, struct inventory_machine *m)
-{
-    if (ctrl_view(r->s->ctrl)->format >= FORMAT_HEALTH)
-        m->machine_id = plan_machine_id(r->s->plan, m->node, r->s->now_us);
-}
-
 /* A replacement can be quicker than UNREACHABLE_US, and the loss must not follow it in the events. */
 static bool counts_as_lost(const struct round *r, const struct inventory_machine *m, uint64_t silent_us)
 {
@@ -127,7 +121,7 @@ static void reconcile_machine(struct round *r, const struct inventory_machine *s
     struct inventory_machine m = *stored;
     struct buf before = {0}, after = {0};
     follow_name(r, &m);
-    follow_machine_id(r, &m);
+    m.machine_id = plan_machine_id(r->s->plan, m.node, r->s->now_us);
     follow_silence(r, &m);
     follow_standing(r, &m);
     if (is_older(r, m.silent_since_s, SILENT_MACHINE_KEPT_S) &&
@@ -143,7 +137,7 @@ static void add_machine(struct round *r, uint64_t node)
 {
     struct inventory_machine m = {.node = node};
     follow_name(r, &m);
-    follow_machine_id(r, &m);
+    m.machine_id = plan_machine_id(r->s->plan, m.node, r->s->now_us);
     follow_standing(r, &m);
     inventory_put_machine(r->changes, &m);
     /* The members that the first reconciliations find are founders, or were there before the upgrade. So they
@@ -198,7 +192,7 @@ static bool is_mounted_again(const struct round *r, const struct inventory_mount
     return false;
 }
 
-/* An older release does not report its unmount, so its silence is no news. */
+/* A mount without a description may never report its unmount, so its silence is no news. */
 static bool is_obsolete(const struct round *r, const struct inventory_mount *m)
 {
     return m->silent_since_s && (!m->is_described || r->inv->n_mounts == INVENTORY_MOUNTS_MAX ||

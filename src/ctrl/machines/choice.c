@@ -22,7 +22,7 @@ static struct candidate judge(const struct fleet *f, uint64_t node, uint64_t byt
     const struct plan_node *n = fleet_report(f, node);
     struct candidate c = {FIT_NOW, node, fleet_needed_bytes(f, n, bytes)};
     bool removed = fleet_phase(f, node) == MACHINE_REMOVED && !MUTANT(removed_admitted);
-    if (!n || !n->report.addr[0] || n->format < f->view->format || removed || fleet_departs(f, node) ||
+    if (!n || !n->report.addr[0] || n->report.format < f->view->format || removed || fleet_departs(f, node) ||
         fleet_seats(f, node).all + seats > REPLICAS_MAX || fleet_disk_is_unusable(f, node))
         return (struct candidate){0};
     if (fleet_port_is_closed(f, node))

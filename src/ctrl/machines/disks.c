@@ -58,7 +58,7 @@ static bool repair_lacks_room(const struct fleet *f, const struct copy_damage *d
 bool fleet_disk_refuses_copies(const struct fleet *f, uint64_t node)
 {
     const struct damages *all = f->plan->repairs.damages;
-    if (f->view->format < FORMAT_BAD_DISKS || MUTANT(unusable_disk_stays))
+    if (MUTANT(unusable_disk_stays))
         return false;
     for (unsigned i = 0; all && i < all->n; i++)
         if (all->all[i].node == node && repair_lacks_room(f, &all->all[i]))

@@ -3,7 +3,6 @@
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_machines.h"
-#include "ctrl/near_limit_rows.h"
 
 #define CAUGHT_UP_BYTES (2 * INFLIGHT_BYTES_MAX) /* A follower of a busy group always lacks less than this. */
 
@@ -125,8 +124,8 @@ bool fleet_hears(const struct fleet *f, uint64_t node)
 bool fleet_disk_is_unusable(const struct fleet *f, uint64_t node)
 {
     const struct plan_node *n = fleet_report(f, node);
-    for (unsigned i = 0; n && f->view->format >= FORMAT_BAD_DISKS && i < n->report.n_replicas; i++)
-        if (plan_replica_metric(n, &n->report.replicas[i], CTRL_METRIC_DISK_FLAGS) & DISK_UNUSABLE)
+    for (unsigned i = 0; n && i < n->report.n_replicas; i++)
+        if (n->report.replicas[i].disk_flags & DISK_UNUSABLE)
             return true;
     return false;
 }

@@ -45,13 +45,12 @@ static struct ctrl_command assign(const struct fleet *f, uint64_t node, struct c
 }
 
 /* A successor on the same node is a repair in place, which must not keep the machine from being replaced. The same
- * holds for a successor that a step of growth has added, since FORMAT_UPKEEP (P137). */
+ * holds for a successor that a step of growth has added (P137). */
 static bool is_replaced_by_hand(const struct fleet *f, uint64_t node)
 {
     for (struct seat s = {0}; fleet_next_seat(f, node, &s);) {
         const struct ctrl_member *next = ctrl_member_successor(s.group.members, s.group.n, s.member->id);
-        if (next && next->node != node &&
-            (f->view->format < FORMAT_UPKEEP || !growth_step_of_joiner(f->growth, f->view, next->id)))
+        if (next && next->node != node && !growth_step_of_joiner(f->growth, f->view, next->id))
             return true;
     }
     return false;
@@ -138,7 +137,7 @@ static struct ctrl_command next_step(const struct fleet *f)
 void machines_plan(struct plan_round *r)
 {
     struct fleet f = fleet_of(r->v, r->p, r->now_us);
-    if (r->v->format < FORMAT_MACHINES || !machines_watch_sample(r->p, &f))
+    if (!machines_watch_sample(r->p, &f))
         return;
     struct ctrl_command k = next_step(&f);
     if (k.op)

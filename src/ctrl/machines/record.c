@@ -72,7 +72,7 @@ void machines_load_policy(struct ctrl *c, struct reader *key, struct reader *val
 
 /* ---- records ---- */
 
-enum { RECORD_SUCCESSOR_NAMED = 1, RECORD_DRAINS = 2 /* Since FORMAT_GROWTH. */ };
+enum { RECORD_SUCCESSOR_NAMED = 1, RECORD_DRAINS = 2 };
 
 static unsigned record_at(const struct machines *all, uint64_t node)
 {

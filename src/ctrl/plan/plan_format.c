@@ -2,30 +2,12 @@
  * members, because they may run an older release. */
 #include "ctrl/plan/plan_state.h"
 
-/* A group that has begun a recovery has FORMAT_RECOVERY already, and its shards wait until the cluster has it too. */
-static bool is_given_up(const struct plan_round *r, uint64_t node)
-{
-    for (unsigned i = 0; r->v->format < FORMAT_RECOVERY && i < r->v->n_groups; i++) {
-        const struct ctrl_group *g = &r->v->groups[i];
-        const struct plan_leader *l = &r->groups[i].leader;
-        if (!l->replica || !plan_replica_metric(l->node, l->replica, CTRL_METRIC_RECOVERED))
-            continue;
-        for (const struct ctrl_member *m = g->members; m < g->members + g->n; m++) {
-            const struct ctrl_report_member *reported = plan_member(l, m->id);
-            if (m->node == node && (!reported || !reported->voter))
-                return true;
-        }
-    }
-    return false;
-}
-
 static bool all_members_answer(const struct plan_round *r)
 {
     struct ctrl_group g;
     for (unsigned i = 0; ctrl_view_group_at(r->v, i, &g); i++)
         for (unsigned k = 0; k < g.n; k++)
-            if (g.members[k].node && !plan_node_fresh(r->p, g.members[k].node, r->now_us) &&
-                !is_given_up(r, g.members[k].node))
+            if (g.members[k].node && !plan_node_fresh(r->p, g.members[k].node, r->now_us))
                 return false;
     return true;
 }
@@ -35,7 +17,7 @@ void plan_format(struct plan_round *r)
     uint32_t known = UINT32_MAX;
     for (unsigned i = 0; i < r->p->n_nodes; i++)
         if (plan_fresh(&r->p->nodes[i], r->now_us))
-            known = MIN(known, r->p->nodes[i].format);
+            known = MIN(known, r->p->nodes[i].report.format);
     if (known != UINT32_MAX && known > r->v->format && all_members_answer(r))
         plan_ask(r, &(struct ctrl_command){.op = CTRL_FORMAT, .epoch = known});
 }
@@ -45,6 +27,6 @@ uint32_t plan_newest_format(const struct ctrl_plan *p, const struct ctrl_view *v
     uint32_t newest = v->format;
     for (unsigned i = 0; i < p->n_nodes; i++)
         if (plan_fresh(&p->nodes[i], now_us))
-            newest = MAX(newest, p->nodes[i].format);
+            newest = MAX(newest, p->nodes[i].report.format);
     return newest;
 }

@@ -1,23 +1,20 @@
 #include "base/disk_marks.h"
 #include "base/mutant.h"
 #include "ctrl/plan/plan_state.h"
-#include "ctrl/near_limit_rows.h"
 
 #define US_PER_SECOND UINT64_C(1000000)
 
-/* `full` uses both the metric and the free bytes: only the metric shows a quota or a lack of inodes, but releases
- * before 0.8.0 do not report it. Releases before 0.14.0 include pauses of the process in the disk's wait, so a wait
- * that such a pause explains is ignored. A node with --avoid-leading is known to be slow, so it is never judged slow by
- * its writes. */
+/* `full` uses the metric besides the free bytes, because only the metric shows a quota or a lack of inodes. A node with
+ * --avoid-leading is known to be slow, so it is never judged slow by its writes. */
 struct member_signs plan_node_signs(const struct plan_node *n)
 {
     const struct ctrl_report *r = &n->report;
-    uint64_t wait_s = MIN(plan_metric(n, CTRL_METRIC_DISK_WAIT), UINT32_MAX), stall_s = r->stall_us / US_PER_SECOND;
+    uint64_t wait_s = MIN(plan_metric(n, CTRL_METRIC_DISK_WAIT), UINT32_MAX);
     bool is_small = plan_metric(n, CTRL_METRIC_AVOIDS_LEADING);
     return (struct member_signs){
-        .disk.wait_us = wait_s >= stall_s + HEALTH_HANG_US / US_PER_SECOND || !stall_s ? wait_s * US_PER_SECOND : 0,
-        .disk.write_min_us = is_small ? 0 : plan_metric(n, CTRL_METRIC_DISK_WRITE_MIN),
-        .disk.write_max_us = plan_metric(n, CTRL_METRIC_DISK_WRITE_MAX),
+        .disk.wait_us = wait_s * US_PER_SECOND,
+        .disk.write_min_us = is_small ? 0 : r->write_min_us,
+        .disk.write_max_us = r->write_max_us,
         .full = plan_metric(n, CTRL_METRIC_DISK_FULL) ||
                 (r->disk_total && r->disk_free < disk_low_water_bytes(r->disk_total)),
     };
@@ -30,7 +27,7 @@ static struct member_signs signs_of(const struct ctrl_plan *p, const struct ctrl
     const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
     const struct ctrl_report_member *heard = plan_member(l, m->id);
     struct member_signs s = n ? plan_node_signs(n) : (struct member_signs){0};
-    s.disk.flags = r ? plan_replica_metric(n, r, CTRL_METRIC_DISK_FLAGS) : 0;
+    s.disk.flags = r ? r->disk_flags : 0;
     s.silent = (r && r->lost) || (l->replica ? !heard || !heard->recent : !r);
     s.rebuilds = l->replica && plan_member_metric(l, CTRL_METRIC_NEEDS_SNAPSHOT, m->id);
     s.unsound = m->unsound;

@@ -2,7 +2,6 @@
 
 #include "ctrl/inventory/inventory.h"
 #include "ctrl/plan/plan_state.h"
-#include "ctrl/near_limit_rows.h"
 
 static uint64_t stored_id(const struct ctrl_plan *p, uint64_t node)
 {
@@ -18,7 +17,7 @@ static uint64_t id_after_reboot(const struct ctrl_plan *p, uint64_t stored, uint
     ARRAY_FOR_EACH(const struct plan_node, n, p->nodes, p->n_nodes) {
         if (!plan_fresh(n, now_us) || stored_id(p, n->report.node) != stored)
             continue;
-        uint64_t reported = plan_metric(n, CTRL_METRIC_MACHINE_ID);
+        uint64_t reported = n->report.machine_id;
         if (reported == stored) /* There was no reboot. Any node with another id has moved to another machine. */
             return stored;
         id = reported ? reported : id;
@@ -31,7 +30,7 @@ uint64_t plan_machine_id(const struct ctrl_plan *p, uint64_t node, uint64_t now_
     const struct plan_node *n = plan_node(p, node);
     uint64_t stored = stored_id(p, node);
     if (n && (plan_fresh(n, now_us) || !stored))
-        return plan_metric(n, CTRL_METRIC_MACHINE_ID);
+        return n->report.machine_id;
     return stored ? id_after_reboot(p, stored, now_us) : 0;
 }
 
@@ -51,7 +50,7 @@ static bool has_other_machine(const struct ctrl_plan *p, const struct ctrl_view 
 {
     struct ctrl_group g;
     ARRAY_FOR_EACH(const struct plan_node, n, p->nodes, p->n_nodes)
-        if (plan_fresh(n, now_us) && plan_metric(n, CTRL_METRIC_MACHINE_ID) != id)
+        if (plan_fresh(n, now_us) && n->report.machine_id != id)
             return true;
     for (unsigned i = 0; ctrl_view_group_at(v, i, &g); i++)
         if (has_member_elsewhere(p, &g, id, now_us))
@@ -65,7 +64,7 @@ bool plan_share_machine(const struct ctrl_plan *p, const struct ctrl_view *v, ui
         return false;
     if (a == b)
         return true;
-    uint64_t id = v->format >= FORMAT_HEALTH ? plan_machine_id(p, a, now_us) : 0;
+    uint64_t id = plan_machine_id(p, a, now_us);
     return id && id == plan_machine_id(p, b, now_us) && has_other_machine(p, v, id, now_us);
 }
 

@@ -16,7 +16,7 @@ static const struct plan_node *node_listening_at(const struct plan_round *r, con
     const struct plan_node *best = NULL;
     for (unsigned i = 0; i < r->p->n_nodes; i++) {
         const struct plan_node *n = &r->p->nodes[i];
-        if (plan_fresh(n, r->now_us) && n->format >= r->v->format && strcmp(n->report.addr, addr) == 0 && !ctrl_group_has_node(g, n->report.node) &&
+        if (plan_fresh(n, r->now_us) && n->report.format >= r->v->format && strcmp(n->report.addr, addr) == 0 && !ctrl_group_has_node(g, n->report.node) &&
             (!best || n->received_us > best->received_us))
             best = n;
     }
@@ -25,13 +25,13 @@ static const struct plan_node *node_listening_at(const struct plan_round *r, con
 
 static bool is_condemned(const struct plan_round *r, uint64_t member)
 {
-    return r->v->format >= FORMAT_MENDING && r->p->repairs.damages && damages_condemn(r->p->repairs.damages, member);
+    return r->p->repairs.damages && damages_condemn(r->p->repairs.damages, member);
 }
 
 /* A node whose replica is lost, older or damaged (P133) has a new one made beside it. */
 static const struct plan_node *node_replaced(const struct plan_round *r, const struct ctrl_group *g, const struct ctrl_member *m)
 {
-    for (unsigned i = 0; m->replaces && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++) {
+    for (unsigned i = 0; m->replaces && i < g->n; i++) {
         const struct plan_node *n = g->members[i].id == m->replaces ? plan_node_fresh(r->p, g->members[i].node, r->now_us) : NULL;
         const struct ctrl_report_replica *told = n ? plan_replica(n, g->gid, g->incarnation, m->replaces) : NULL;
         if (told && (told->lost || is_condemned(r, m->replaces)) && strcmp(n->report.addr, m->addr) == 0)
@@ -48,7 +48,7 @@ static void bind_member(struct plan_round *r, const struct ctrl_group *g, const 
     if (!n)
         return;
     struct ctrl_command k = {.op = CTRL_BIND, .gid = g->gid, .incarnation = g->incarnation, .member = m->id, .node = n->report.node,
-                             .epoch = n->format};
+                             .epoch = n->report.format};
     const struct ctrl_member *old = ctrl_member_find(g->members, g->n, m->replaces);
     k.shares_machine = old && old->node != k.node && plan_share_machine(r->p, r->v, old->node, k.node, r->now_us);
     memcpy(k.addr, m->addr, sizeof(k.addr));
@@ -133,13 +133,13 @@ static bool needs_renewal(const struct plan_round *r, const struct ctrl_group *g
         return true;
     return m->state != CTRL_MEMBER_LEAVING && plan_is_old(plan_node_fresh(r->p, m->node, r->now_us), g, m->id) &&
            !ctrl_member_successor(g->members, g->n, m->id) && !gives_way(r, m->node) && (joins || !awaits_departure(g, l)) &&
-           !old_copy_blocks_successor(&f, m->id) && !old_copy_awaits_upgrade(&f, g, m);
+           !old_copy_blocks_successor(&f, m->id);
 }
 
 /* Somebody must lead the group, or the new member would wait for it and be in the way. */
 static void renew_group(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l)
 {
-    for (unsigned i = 0; l->replica && r->v->format >= FORMAT_BOOT_EPOCHS && i < g->n; i++)
+    for (unsigned i = 0; l->replica && i < g->n; i++)
         if (needs_renewal(r, g, &g->members[i], l))
             plan_ask(r, &(struct ctrl_command){.op = CTRL_RENEW, .gid = g->gid, .incarnation = g->incarnation, .member = g->members[i].id});
 }

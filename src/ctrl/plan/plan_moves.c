@@ -92,16 +92,13 @@ static bool move_stalled(const struct plan_round *r, uint32_t shard)
 }
 
 /* A stalled move may wait while its shard is served, because that harms no program. It may also wait while the source
- * has no leader, because an abort could not thaw the shard then. Before FORMAT_UPKEEP a moving shard keeps its garbage,
- * so a full source needs the abort. */
+ * has no leader, because an abort could not thaw the shard then. */
 static bool may_wait(const struct plan_round *r, uint32_t shard)
 {
     const struct plan_track *t = &r->p->tracks[shard];
     const struct plan_group *from = plan_round_group(r, t->holder);
     if (!from || !plan_move_has_progress(r->p, r->v, shard) || ctrl_recovery_runs(r->v) ||
         r->now_us - t->progress_us > ABSENCE_US_MAX)
-        return false;
-    if (r->v->format < FORMAT_UPKEEP && plan_disk_full(&from->leader))
         return false;
     const struct ctrl_report_shard *source = plan_shard(&from->leader, shard);
     return !source || source->state == KV_SERVING;

@@ -26,7 +26,7 @@ static uint64_t shard_bytes(const struct plan_round *r, uint32_t shard)
     return s ? ctrl_row_bytes(s->keys, s->bytes) : 0;
 }
 
-/* Old versions are sent, too, and so are the changes during the copy. Older releases do not report those. */
+/* Old versions are sent, too, and so are the changes during the copy. */
 static uint64_t copy_bytes(const struct plan_round *r, uint32_t shard)
 {
     const struct plan_group *holder = plan_round_group(r, r->v->shards[shard].holder);

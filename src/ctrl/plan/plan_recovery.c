@@ -4,7 +4,6 @@
 #include "base/history_id.h"
 #include "base/mutant.h"
 #include "ctrl/incarnation.h"
-#include "ctrl/near_limit_rows.h"
 
 /* An epoch numbers a shard's revisions only when the shard is abandoned or revived. The reports show the epochs that
  * the remaining groups know, and this margin covers those that only lost machines knew. It is small because each epoch
@@ -72,10 +71,10 @@ bool plan_recovery_awaits(const struct ctrl_plan *p, const struct ctrl_view *v, 
 static void ask_to_begin(struct plan_round *r, const struct ctrl_group *g, const struct plan_leader *l, uint64_t id)
 {
     struct ctrl_command k = {.op = CTRL_RECOVER, .gid = g->gid, .incarnation = g->incarnation, .recovery_id = id};
-    if (r->v->format >= FORMAT_GUIDED) {
-        k.fork_parent = reported(l, CTRL_METRIC_FORK_PARENT);
-        k.fork_index = reported(l, CTRL_METRIC_FORK_INDEX);
-        k.fork_term = reported(l, CTRL_METRIC_FORK_TERM);
+    if (l->replica) {
+        k.fork_parent = l->replica->fork.parent;
+        k.fork_index = l->replica->fork.index;
+        k.fork_term = l->replica->fork.term;
     }
     plan_ask(r, &k);
 }
@@ -176,7 +175,8 @@ static uint64_t next_epoch(const struct plan_round *r, uint64_t epoch)
         return epoch + 1;
     epoch += LOST_EPOCHS_MAX;
     for (unsigned i = 0; i < r->v->n_groups; i++)
-        epoch = MAX(epoch, reported(&r->groups[i].leader, CTRL_METRIC_DROPPED_EPOCH));
+        if (r->groups[i].leader.replica)
+            epoch = MAX(epoch, r->groups[i].leader.replica->dropped_epoch);
     return epoch + 1;
 }
 

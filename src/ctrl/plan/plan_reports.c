@@ -14,8 +14,11 @@ static int by_shard(const void *a, const void *b)
 
 void plan_report_release(struct ctrl_report *r)
 {
-    for (unsigned i = 0; i < r->n_replicas; i++)
+    for (unsigned i = 0; i < r->n_replicas; i++) {
         mem_free((void *)r->replicas[i].shards);
+        mem_free((void *)r->replicas[i].directories);
+    }
+    mem_free((void *)r->old_copies);
     mem_free((void *)r->replicas);
     mem_free((void *)r->metrics);
 }
@@ -25,6 +28,7 @@ static void replica_copy(struct ctrl_report_replica *to)
     struct ctrl_report_shard *shards = array_copy(to->shards, to->n_shards, sizeof(*shards));
     qsort(shards, to->n_shards, sizeof(*shards), by_shard);
     to->shards = shards;
+    to->directories = array_copy(to->directories, to->n_directories, sizeof(*to->directories));
 }
 
 static void report_copy(const struct ctrl_report *from, struct ctrl_report *ret_to)
@@ -37,6 +41,7 @@ static void report_copy(const struct ctrl_report *from, struct ctrl_report *ret_
         replica_copy(&replicas[i]);
     ret_to->replicas = replicas;
     ret_to->metrics = array_copy(from->metrics, from->n_metrics, sizeof(*from->metrics));
+    ret_to->old_copies = array_copy(from->old_copies, from->n_old_copies, sizeof(*from->old_copies));
 }
 
 /* In the texts that it is printed in, a blank, a quote or an end of a line means something. */
@@ -85,13 +90,6 @@ uint64_t plan_member_metric(const struct plan_leader *l, enum ctrl_metric id, ui
     return 0;
 }
 
-/* Release 0.1.0 does not say it. */
-static uint32_t format_told(const struct plan_node *n)
-{
-    uint64_t told = plan_metric(n, CTRL_METRIC_FORMAT);
-    return told ? (uint32_t)MIN(told, UINT8_MAX) : FORMAT_FIRST;
-}
-
 static unsigned node_at(const struct ctrl_plan *p, uint64_t id)
 {
     return ARRAY_SEARCH(p->nodes, p->n_nodes, report.node, id);
@@ -130,7 +128,6 @@ void ctrl_plan_report(struct ctrl_plan *p, const struct ctrl_report *r, uint64_t
         return;
     plan_report_release(&n->report);
     report_copy(r, &n->report);
-    n->format = format_told(n);
     n->received_us = now_us;
 }
 

@@ -40,7 +40,6 @@
 
 struct plan_node {
     struct ctrl_report report;        /* arrays are ours; shards sorted */
-    uint32_t format;                  /* the newest that it knows */
     uint64_t received_us;
 };
 

@@ -66,8 +66,6 @@ static void check_members(struct plan_round *r, const struct ctrl_group *g)
 void plan_unreachable(struct plan_round *r)
 {
     struct ctrl_group g;
-    if (r->v->format < FORMAT_BOOT_EPOCHS)
-        return;
     for (unsigned i = 0; ctrl_view_group_at(r->v, i, &g); i++)
         check_members(r, &g);
     for (unsigned i = 0; i < r->p->n_unreachable; i++)

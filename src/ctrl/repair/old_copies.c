@@ -6,39 +6,15 @@
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/repair/repair_plan.h"
-#include "ctrl/near_limit_rows.h"
-
-/* ---- reports. Each copy has one row for each of its fields, whose label is the field's position. ---- */
-
-static_assert(sizeof(struct old_copy) == OLD_COPY_ROWS * sizeof(uint64_t), "each field has a row");
-
-unsigned old_copy_to_rows(const struct old_copy *c, struct ctrl_report_metric rows[static OLD_COPY_ROWS])
-{
-    uint64_t fields[OLD_COPY_ROWS];
-    memcpy(fields, c, sizeof(fields));
-    for (unsigned i = 0; i < OLD_COPY_ROWS; i++)
-        rows[i] = (struct ctrl_report_metric){0, CTRL_METRIC_OLD_COPY, i, fields[i]};
-    return OLD_COPY_ROWS;
-}
-
-static bool take_rows(const struct ctrl_report *r, struct old_copy_cursor *c)
-{
-    uint64_t fields[OLD_COPY_ROWS] = {0};
-    for (unsigned i = 0; i < OLD_COPY_ROWS; i++, c->row_at++) {
-        if (c->row_at >= r->n_metrics || r->metrics[c->row_at].id != CTRL_METRIC_OLD_COPY)
-            return false;
-        fields[i] = r->metrics[c->row_at].value;
-    }
-    memcpy(&c->copy, fields, sizeof(fields));
-    return true;
-}
 
 bool old_copies_next(const struct fleet *f, struct old_copy_cursor *c)
 {
-    for (; c->node_at < f->plan->n_nodes; c->node_at++, c->row_at = 0) {
+    for (; c->node_at < f->plan->n_nodes; c->node_at++, c->copy_at = 0) {
         c->node = &f->plan->nodes[c->node_at];
-        if (plan_fresh(c->node, f->now_us) && take_rows(&c->node->report, c))
+        if (plan_fresh(c->node, f->now_us) && c->copy_at < c->node->report.n_old_copies) {
+            c->copy = c->node->report.old_copies[c->copy_at++];
             return true;
+        }
     }
     return false;
 }
@@ -91,13 +67,6 @@ static bool has_vote(const struct plan_leader *l, uint64_t member)
 static bool is_left_behind(const struct plan_leader *l, const struct ctrl_member *m)
 {
     return l->replica && m->state == CTRL_MEMBER_IN && (m->non_voter ? l->group->recovery.id : !has_vote(l, m->id));
-}
-
-bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
-{
-    const struct plan_node *n = plan_node_fresh(f->plan, m->node, f->now_us);
-    const struct plan_leader leader = plan_leader(f->plan, g, f->now_us);
-    return n && n->format < FORMAT_GUIDED && is_left_behind(&leader, m) && leader.node->format >= FORMAT_GUIDED;
 }
 
 /* The successor has only data from the leader, so dropping it normally loses nothing. It stays if the leader has bad

@@ -12,11 +12,8 @@
 #include "ctrl/machines/roles.h"
 #include "ctrl/repair/repair_audit.h"
 
-#define OLD_COPY_ROWS 8u
-unsigned old_copy_to_rows(const struct old_copy *c, struct ctrl_report_metric rows[static OLD_COPY_ROWS]);
-
 struct old_copy_cursor { /* {0} is before the first copy. */
-    unsigned node_at, row_at;
+    unsigned node_at, copy_at;
     const struct plan_node *node;
     struct old_copy copy;
 };
@@ -35,9 +32,6 @@ enum old_copy_verdict old_copy_verdict(const struct fleet *f, const struct old_c
 /* The free space that the copy's disk lacks for a new copy beside it. 0 also if the copy is no member any more. */
 uint64_t old_copy_missing_bytes(const struct fleet *f, const struct old_copy_cursor *c);
 bool old_copy_blocks_successor(const struct fleet *f, uint64_t member); /* True if a new copy would not fit. */
-/* True if a recovery has left the member behind on a node whose release keeps no old copies. That node would delete the
- * copy as soon as a successor has replaced it, so the member gets no successor before the node is upgraded. */
-bool old_copy_awaits_upgrade(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);
 /* True if `m` was to replace a member that a recovery has left behind, and was damaged before it got its vote. An
  * ordinary repair would wait for a quorum of the members, which the group has only after that replacement. */
 bool old_copy_successor_must_restart(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m);

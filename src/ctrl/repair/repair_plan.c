@@ -6,7 +6,6 @@
 #include "ctrl/plan/plan_health.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/verify/record.h"
-#include "ctrl/near_limit_rows.h"
 
 #define BACKOFF_MIN_US UINT64_C(2000000)
 #define BACKOFF_MAX_US UINT64_C(3600000000)
@@ -61,8 +60,7 @@ static const struct ctrl_report_replica *reported(const struct fleet *f, const s
 static bool runs(const struct fleet *f, const struct ctrl_group *g, const struct ctrl_member *m)
 {
     const struct ctrl_report_replica *r = reported(f, g, m);
-    return r && !r->lost &&
-           !(plan_replica_metric(plan_node(f->plan, m->node), r, CTRL_METRIC_DISK_FLAGS) & DISK_UNUSABLE);
+    return r && !r->lost && !(r->disk_flags & DISK_UNUSABLE);
 }
 
 /* Returns DAMAGE_CAUSE_COUNT if the member's node reports no damage. */
@@ -394,7 +392,7 @@ static struct ctrl_command next_for_damage(const struct fleet *f, const struct c
 
 static struct ctrl_command next_for_mends(const struct fleet *f, const struct plan_node *n)
 {
-    const struct mend_count count = {plan_metric(n, CTRL_METRIC_MENDED_BOOT), plan_metric(n, CTRL_METRIC_MENDED_ROWS)};
+    const struct mend_count count = {n->report.mended_boot, plan_metric(n, CTRL_METRIC_MENDED_ROWS)};
     const struct mend_incident *last = mends_newest(f->plan->repairs.mends, n->report.node);
     const struct repair_command record = {REPAIR_MENDED, .mended = count};
     if (mends_unrecorded(f->plan->repairs.mends, n->report.node, count))
@@ -411,7 +409,7 @@ struct ctrl_command repair_next_command(const struct fleet *f)
         k = next_note(f, &g);
     for (unsigned i = 0; !k.op && i < all->n; i++)
         k = next_for_damage(f, &all->all[i]);
-    for (unsigned i = 0; !k.op && f->view->format >= FORMAT_MENDING && i < f->plan->n_nodes; i++)
+    for (unsigned i = 0; !k.op && i < f->plan->n_nodes; i++)
         k = next_for_mends(f, &f->plan->nodes[i]);
     for (unsigned i = 0; !k.op && i < all->n; i++) {
         struct rescue due = due_rescue(f, &all->all[i], &g);

@@ -4,7 +4,6 @@
 #include "base/mutant.h"
 #include "ctrl/machines/internal.h"
 #include "ctrl/plan/plan_health.h"
-#include "ctrl/near_limit_rows.h"
 
 #define MEASURED_US 10000000u /* A node that reports no disk size so long after its start cannot measure its disk. */
 
@@ -15,16 +14,16 @@ static const struct copy_damage *corruption_of(const struct fleet *f, uint64_t m
 }
 
 /* Returns 0 if the node does not report the member. */
-static uint64_t metric_of(const struct plan_node *n, const struct ctrl_group *g, uint64_t member, enum ctrl_metric id)
+static uint64_t disk_flags_of(const struct plan_node *n, const struct ctrl_group *g, uint64_t member)
 {
     const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, member) : NULL;
-    return r ? plan_replica_metric(n, r, id) : 0;
+    return r ? r->disk_flags : 0;
 }
 
 static bool table_is_gone(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d)
 {
     const struct plan_node *n = fleet_report(f, d->node);
-    return metric_of(n, g, d->member, CTRL_METRIC_DISK_FLAGS) & DISK_TABLE_DELETED;
+    return disk_flags_of(n, g, d->member) & DISK_TABLE_DELETED;
 }
 
 static struct rescue without_room(const struct fleet *f, const struct ctrl_group *g, const struct copy_damage *d,
@@ -45,7 +44,8 @@ static struct rescue follow_change(const struct fleet *f, const struct ctrl_grou
         return (struct rescue){RESCUE_DROPS_JOINER, own};
     if (!n || !old || old->node != m->node || table_is_gone(f, g, old) || plan_is_old(n, g, old->member))
         return (struct rescue){RESCUE_RUNS};
-    uint64_t missing_bytes = metric_of(n, g, m->id, CTRL_METRIC_ROOM_MISSING);
+    const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, m->id) : NULL;
+    uint64_t missing_bytes = r ? plan_replica_metric(n, r, CTRL_METRIC_ROOM_MISSING) : 0;
     if (plan_node_signs(n).full)
         missing_bytes = MAX(missing_bytes, disk_low_water_bytes(n->report.disk_total));
     return missing_bytes ? without_room(f, g, old, missing_bytes) : (struct rescue){RESCUE_RUNS};
@@ -83,7 +83,7 @@ static unsigned preference(const struct fleet *f, const struct plan_leader *l, c
     if (!r->damage)
         return 0;
     uint64_t member = r->damage->member;
-    uint64_t flags = metric_of(fleet_report(f, r->damage->node), l->group, member, CTRL_METRIC_DISK_FLAGS);
+    uint64_t flags = disk_flags_of(fleet_report(f, r->damage->node), l->group, member);
     return 3 * r->way + (!plan_member_commits(l, member) ? 2 : flags & DISK_LOG_ONLY ? 1 : 0);
 }
 

@@ -3,7 +3,7 @@
  * A note is le32 shard, and two names with a length byte each. */
 #include "ctrl/snapshot/list.h"
 
-/* A reader ignores other flags, so later releases may add some. Older releases never get FLAG_SCOPE. */
+/* A reader ignores other flags, so later releases may add some. */
 enum { FLAG_SCHEDULED = 1, FLAG_INCOMPLETE = 2, FLAG_SCOPE = 4 };
 
 static_assert(KEY_COMPONENT_BYTES_MAX <= UINT8_MAX, "a name has one length byte");

@@ -20,7 +20,7 @@ static bool has_policy(const struct fleet *f) { return f->stored->policy.copies 
 /* A token is stored like a file, in the list of keys. */
 void advise_token(const struct status *s, struct problem *p, const char *sentence)
 {
-    if (stuck_for_files(s) || s->view->format < FORMAT_MACHINES)
+    if (stuck_for_files(s))
         return;
     struct remedy *r = remedy_add(p, REMEDY_ADD_MACHINE, NULL,
                                   "%s Run `rgkvfs connect - MOUNTPOINT` there, and paste a new token.", sentence);
@@ -43,7 +43,7 @@ struct departure {
  * because it only delays the command. */
 static bool is_accepted(const struct status *s, struct departure d)
 {
-    if (s->view->format < FORMAT_MACHINES || stuck_for_machine(s, d.node) || ctrl_recovery_runs(s->view))
+    if (stuck_for_machine(s, d.node) || ctrl_recovery_runs(s->view))
         return false;
     struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     struct ctrl_command k = {.op = CTRL_MACHINES,
@@ -365,7 +365,7 @@ static void offer_group(struct status *s, const struct fleet *f)
     }
     if (n_chosen == size) {
         struct problem *p = problem_add(&s->problems, PROBLEM_SPARES_IDLE, NULL, "%u spares hold no files", spares);
-        if (f->stored->policy.copies && s->view->format >= FORMAT_GROWTH)
+        if (f->stored->policy.copies)
             buf_printf(&p->detail, "After `rgkvfs grow on` the cluster uses them by itself.");
         struct remedy *r =
             remedy_add(p, REMEDY_RUN, NULL, "They can form another group, for more capacity and speed%s.",

@@ -17,7 +17,7 @@ void judge_releases(struct status *s)
         problem_add(&s->problems, PROBLEM_UPGRADE, NULL,
                     "not available yet: %s (waits until all nodes are upgraded and answer)", news[f]);
     ARRAY_FOR_EACH(const struct plan_node, n, s->plan->nodes, s->plan->n_nodes)
-        if (plan_fresh(n, s->now_us) && n->format < newest)
+        if (plan_fresh(n, s->now_us) && n->report.format < newest)
             problem_add(&s->problems, PROBLEM_UPGRADE, n->report.addr, "%s runs release %s: upgrade it", n->report.addr,
                         n->report.version);
 }

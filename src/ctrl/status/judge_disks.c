@@ -6,7 +6,6 @@
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 #include "ctrl/status/room.h"
-#include "ctrl/near_limit_rows.h"
 
 static bool is_nearly_full(const struct ctrl_report *r)
 {
@@ -30,7 +29,7 @@ static void judge_disk(struct status *s, const struct plan_node *n)
     else
         buf_printf(&p->detail, "A node keeps the last %s for deletions.",
                    phrase_bytes(disk_low_water_bytes(r->disk_total)).text);
-    if (ctrl_report_metric(r, 0, CTRL_METRIC_COPIES_ON_WRITE))
+    if (r->copies_on_write)
         buf_printf(&p->detail, " On ZFS and btrfs a node cannot hold its reserve against snapshots or a full pool: "
                                "delete the snapshots of that file system, and see rgkv-planning(7).");
     advise_free_space(p, r->addr);
@@ -116,7 +115,7 @@ static void judge_room(struct status *s, const struct status_group *g)
         full += is_full_voter(s, &l, m);
         with_room += reported && reported->voter && health_of(s, g, m).has_room;
     }
-    if (!(s->view->format < FORMAT_BOOT_EPOCHS ? plan_disk_full(&l) : health_lacks_room(g->voters, with_room, full)))
+    if (!health_lacks_room(g->voters, with_room, full))
         return;
     struct problem *p = problem_add(&s->problems, PROBLEM_WRITES_REFUSED, NULL,
                                     "group %lu refuses writes (ENOSPC): the disk is full on %u of its %u machines",
@@ -140,7 +139,7 @@ static void judge_wait(struct status *s, const struct plan_node *n)
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_DISK_HANGS, n->report.addr, "%s: the disk has not finished a %s for %s",
-                    n->report.addr, plan_metric(n, CTRL_METRIC_DISK_WAIT_READS) ? "read" : "write",
+                    n->report.addr, n->report.waits_for_read ? "read" : "write",
                     phrase_duration(wait_us).text);
     remedy_add(p, REMEDY_INSPECT, n->report.addr,
                "See the kernel's log: the disk may be failing, frozen, overloaded or cut off.");
@@ -222,8 +221,8 @@ static void judge_members(struct status *s, const struct status_group *g)
     }
 }
 
-/* Reports damaged copies that no other problem names. From FORMAT_HEALTH on these are rare, because the controller logs
- * a damage within moments. */
+/* Reports damaged copies that no other problem names. These are rare, because the controller logs a damage within
+ * moments. */
 void judge_damage(struct status *s)
 {
     char name[32];

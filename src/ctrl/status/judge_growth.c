@@ -1,7 +1,6 @@
 #include "ctrl/status/judge_growth.h"
 
 #include "base/quote.h"
-#include "ctrl/near_limit_rows.h"
 #include "ctrl/plan/plan_room.h"
 #include "ctrl/status/fleet_advice.h"
 #include "ctrl/status/members.h"
@@ -33,22 +32,22 @@ void growth_advise_room(const struct status *s, struct problem *p)
 
 /* ---- large directories ---- */
 
-static bool find_largest(const struct plan_leader *l, uint32_t shard, struct largest_directory *ret_d)
+/* Returns the name of the shard's largest directory, or NULL if the leader has not reported it. */
+static const char *largest_directory(const struct plan_leader *l, uint32_t shard)
 {
-    const struct ctrl_report *r = &l->node->report;
-    for (unsigned i = 0; i < r->n_metrics; i++)
-        if (largest_directory_from_rows(&r->metrics[i], r->n_metrics - i, ret_d) && ret_d->shard == shard)
-            return true;
-    return false;
+    ARRAY_FOR_EACH(const struct ctrl_report_directory, d, l->replica->directories, l->replica->n_directories)
+        if (d->fact == DIRECTORY_LARGEST && d->shard == shard)
+            return d->name;
+    return NULL;
 }
 
 /* A shard cannot be split, so its other directories and its snapshots count, too. */
 static void note_large_shard(struct status *s, const struct plan_leader *l, uint32_t shard)
 {
-    struct largest_directory d;
+    const char *name = largest_directory(l, shard);
     struct problem *p = problem_add(&s->problems, PROBLEM_DIRECTORY_LARGE, NULL, "%s", "");
-    if (s->plan->inventory.shows_directories && find_largest(l, shard, &d)) {
-        buf_put(&p->volume, bytes_str(d.name));
+    if (s->plan->inventory.shows_directories && name) {
+        buf_put(&p->volume, bytes_str(name));
         buf_printf(&p->text, "the directory ");
         quote_name(&p->text, buf_bytes(&p->volume));
     } else {

@@ -1,11 +1,10 @@
 /* Notices about volumes and other top-level directories: their limits, unfinished rollbacks and silent owners. */
 #include "base/quote.h"
 #include "base/staging_name.h"
-#include "ctrl/near_limit_rows.h"
 #include "ctrl/status/judge.h"
 #include "ctrl/status/members.h"
 
-static bool is_full(const struct near_limit *d) { return d->level == LIMIT_FULL; }
+static bool is_full(const struct ctrl_report_directory *d) { return d->fact == DIRECTORY_FULL; }
 
 static void put_name(struct remedy *r, struct bytes name)
 {
@@ -14,17 +13,17 @@ static void put_name(struct remedy *r, struct bytes name)
     remedy_put_word(r, name);
 }
 
-static void advise(const struct near_limit *d, struct problem *p)
+static void advise(const struct ctrl_report_directory *d, struct problem *p)
 {
     struct remedy *r =
         remedy_add(p, REMEDY_RUN, NULL, "Writes that need more space %s there. Delete files, or raise the limit:",
                    is_full(d) ? "fail" : "will soon fail");
     remedy_put_words(r, "rgkvfs volume set");
-    put_name(r, bytes_of(d->name, d->name_len));
+    put_name(r, bytes_str(d->name));
     remedy_put_words(r, "size=%luM", ((MAX(d->used_bytes, d->limit_bytes) >> 10) * 3 / 2 >> 10) + 1);
 }
 
-static void add_notice(struct status *s, const struct near_limit *d)
+static void add_notice(struct status *s, const struct ctrl_report_directory *d)
 {
     const char *how = is_full(d) ? "full" : "nearly full";
     struct problem *p =
@@ -34,7 +33,7 @@ static void add_notice(struct status *s, const struct near_limit *d)
         buf_printf(&p->detail, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
         return;
     }
-    buf_put(&p->volume, bytes_of(d->name, d->name_len));
+    buf_put(&p->volume, bytes_str(d->name));
     buf_printf(&p->text, "the directory ");
     quote_name(&p->text, buf_bytes(&p->volume));
     buf_printf(&p->text, " is %s (%s of its limit of %s)", how, phrase_bytes(d->used_bytes).text,
@@ -42,7 +41,7 @@ static void add_notice(struct status *s, const struct near_limit *d)
     advise(d, p);
 }
 
-static void add_rollback_notice(struct status *s, const struct unfinished_rollback *u)
+static void add_rollback_notice(struct status *s, const struct ctrl_report_directory *d)
 {
     struct problem *p = problem_add(&s->problems, PROBLEM_ROLLBACK_UNFINISHED, NULL, "%s", "");
     if (!s->plan->inventory.shows_directories) {
@@ -50,18 +49,18 @@ static void add_rollback_notice(struct status *s, const struct unfinished_rollba
         buf_printf(&p->detail, "`rgkvfs status` names it to root, on a mount with the cluster secret.");
         return;
     }
-    buf_put(&p->volume, bytes_str(u->volume));
+    buf_put(&p->volume, bytes_str(d->name));
     buf_printf(&p->text, "the rollback of the volume ");
     quote_name(&p->text, buf_bytes(&p->volume));
     buf_printf(&p->text, " is unfinished");
     struct remedy *r =
         remedy_add(p, REMEDY_RUN, NULL, "The volume does not start until a rollback has ended. This command goes on:");
-    if (staging_is_of_restore(bytes_str(u->snapshot))) {
+    if (staging_is_of_restore(bytes_str(d->snapshot))) {
         remedy_put_words(r, "rgkvfs restore --resume");
         return;
     }
     struct buf source = {0};
-    buf_printf(&source, "%s@%s", u->volume, u->snapshot);
+    buf_printf(&source, "%s@%s", d->name, d->snapshot);
     remedy_put_words(r, "rgkvfs volume rollback");
     put_name(r, buf_bytes(&source));
     buf_release(&source);
@@ -106,20 +105,14 @@ void judge_limits(struct status *s)
         struct plan_leader l = status_leader(s, g);
         if (!l.replica)
             continue;
-        const struct ctrl_report *r = &l.node->report;
-        struct near_limit d;
-        struct unfinished_rollback u;
-        char volume[KEY_COMPONENT_BYTES_MAX + 1];
-        for (unsigned i = 0; i < r->n_metrics; i++) {
-            const struct ctrl_report_metric *rows = &r->metrics[i];
-            if (rows->scope != l.replica - r->replicas + 1)
-                continue;
-            if (near_limit_from_rows(rows, r->n_metrics - i, &d) && is_new(&seen, bytes_of(d.name, d.name_len)))
-                add_notice(s, &d);
-            if (rollback_from_rows(rows, r->n_metrics - i, &u) && is_new(&seen_rollbacks, bytes_str(u.volume)))
-                add_rollback_notice(s, &u);
-            if (silent_owner_from_rows(rows, r->n_metrics - i, volume) && is_new(&seen_owners, bytes_str(volume)))
-                add_owner_notice(s, volume);
+        ARRAY_FOR_EACH(const struct ctrl_report_directory, d, l.replica->directories, l.replica->n_directories) {
+            const struct bytes name = bytes_str(d->name);
+            if ((d->fact == DIRECTORY_NEAR_LIMIT || d->fact == DIRECTORY_FULL) && is_new(&seen, name))
+                add_notice(s, d);
+            if (d->fact == DIRECTORY_ROLLBACK && is_new(&seen_rollbacks, name))
+                add_rollback_notice(s, d);
+            if (d->fact == DIRECTORY_SILENT_OWNER && is_new(&seen_owners, name))
+                add_owner_notice(s, d->name);
         }
     }
     buf_release(&seen);

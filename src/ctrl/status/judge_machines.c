@@ -184,14 +184,8 @@ static void add_old_copy(struct status *s, const struct suspect *x)
     if (next)
         buf_printf(&p->text, ", and member %lu takes its place", next->id);
     const struct status_group *stuck = stuck_for_group(s, x->group->gid);
-    const struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     if (stuck)
         advise_blocked(s, stuck, p);
-    else if (!next && old_copy_awaits_upgrade(&f, x->group, m))
-        remedy_add(p, REMEDY_INSPECT, m->addr,
-                   "Install release %s, and restart rgkvd. The release that runs there now would delete the old copy, "
-                   "which may have changes that the current copy lacks.",
-                   FORMAT_RELEASE(FORMAT_GUIDED));
     else
         remedy_add(p, REMEDY_WAIT, NULL, "The machine gets a new copy by itself.");
 }

@@ -10,7 +10,6 @@
 #include "ctrl/status/outage_advice.h"
 #include "ctrl/status/phrase.h"
 #include "ctrl/verify/verify_text.h"
-#include "ctrl/near_limit_rows.h"
 
 #define REPAIRED_NOTICE_S (UINT64_C(7) * 86400)
 #define REPAIRED_ADVICE "Check the disk and the memory of that machine. This notice ends after 7 days."
@@ -76,7 +75,7 @@ static bool is_log_only(const struct status *s, const struct ctrl_group *g, cons
 {
     const struct plan_node *n = plan_node_fresh(s->plan, d->node, s->now_us);
     const struct ctrl_report_replica *r = n ? plan_replica(n, g->gid, g->incarnation, d->member) : NULL;
-    return r && plan_replica_metric(n, r, CTRL_METRIC_DISK_FLAGS) & DISK_LOG_ONLY;
+    return r && r->disk_flags & DISK_LOG_ONLY;
 }
 
 static bool leads_rescue(const struct status *s, const struct ctrl_group *g, const struct copy_damage *d)

@@ -226,24 +226,10 @@ static void read_remedy(const json_t *from, const json_t *commands, struct probl
         put_argument(r, text_at(argv, i));
 }
 
-static void read_old_advice(const char *advice, const json_t *commands, struct problem *p)
-{
-    if (!advice[0] && !json_array_size(commands))
-        return;
-    struct remedy *r = remedy_add(p, REMEDY_INSPECT, NULL, "%s", advice);
-    for (size_t i = 0; i < json_array_size(commands); i++) {
-        if (r->command.len && text_at(commands, i).len)
-            buf_put_u8(&r->command, '\n');
-        buf_put(&r->command, text_at(commands, i));
-    }
-}
-
 void remedies_from_json(const json_t *object, struct problem *p)
 {
     const json_t *all = json_object_get(object, "remedies"), *commands = json_object_get(object, "commands");
     buf_put(&p->detail, json_get_text(object, "detail"));
-    if (!all)
-        read_old_advice(json_get_string(object, "advice"), commands, p);
     for (size_t i = 0; i < json_array_size(all); i++)
         read_remedy(json_array_get(all, i), commands, p);
 }

@@ -64,7 +64,7 @@ void problem_print_advice(const struct problem *p, struct buf *out);
 void problem_print_commands(const struct problem *p, struct buf *out);
 
 json_t *remedies_json(const struct problem *p);
-/* Reads the detail and the remedies of a problem's object. The advice of an older release becomes one remedy. */
+/* Reads the detail and the remedies of a problem's object. */
 void remedies_from_json(const json_t *object, struct problem *p);
 
 #endif

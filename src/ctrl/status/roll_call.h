@@ -39,7 +39,7 @@ struct roll_call_group {
 struct roll_call_machine {
     char addr[ADDR_BYTES_MAX];
     uint64_t fresh_until_us;  /* 0: it has never replied. */
-    json_t *account;          /* NULL: there is none, as from a node of an older release. */
+    json_t *account;          /* NULL: the node has sent none that can be read. */
     uint64_t proven_until_us; /* It has ended a handshake, and not replied since. */
 };
 

@@ -179,7 +179,7 @@ static bool explain_by_stutter(const struct unreached *u, struct problem *p)
     return false;
 }
 
-/* True if no member that answers has the group in this list of its account. An older release denies nothing. */
+/* True if no member that answers has the group in this list of its account. */
 static bool all_deny(const struct unreached *u, const struct roll_call_group *g, const char *list)
 {
     ARRAY_FOR_EACH(const struct roll_call_machine, m, u->roll_call->machines, u->roll_call->n_machines)

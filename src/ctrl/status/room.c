@@ -25,7 +25,7 @@ struct machine_room room_of_machine(const struct status *s, const struct status_
     struct progress free_share = progress_of(r->disk_free, r->disk_total, 0);
     return (struct machine_room){.has_fill = r->disk_total != 0,
                                  .fill_percent = 100 - progress_percent(&free_share),
-                                 .has_bytes = s->view->format >= FORMAT_GROWTH,
+                                 .has_bytes = true,
                                  .held_bytes = plan_node_table_bytes(plan_node(s->plan, m->node))};
 }
 

@@ -6,7 +6,7 @@
 #include "ctrl/status/status.h"
 
 struct machine_room {
-    bool has_fill, has_bytes; /* Both are false for a silent machine. An older release reports no bytes. */
+    bool has_fill, has_bytes; /* Both are false for a silent machine. */
     unsigned fill_percent;    /* Of the node's file system, with the files of other programs. Rounded up, as by df. */
     uint64_t held_bytes;      /* The tables of the node's shard groups. */
 };

@@ -14,10 +14,10 @@
 
 #define GAP 2 /* Between columns. */
 
-/* NULL: no leader answers, or the cluster's format has none. */
+/* NULL: no leader answers. */
 static const struct inventory *inventory_of(const struct status *s)
 {
-    return s->plan && s->view->format >= FORMAT_MACHINES ? s->plan->inventory.stored : NULL;
+    return s->plan ? s->plan->inventory.stored : NULL;
 }
 
 const char *roster_host(const struct status *s, uint64_t node) { return inventory_host(inventory_of(s), node); }
@@ -276,7 +276,7 @@ static bool has_lost_volume(const struct inventory_mount *m) { return m->taken_o
 static void print_mount(const struct status *s, const struct inventory_mount *m, struct buf *out)
 {
     const char *directory = shown_directory(s, m->description.directory);
-    buf_printf(out, "  %s\t%s\t%s\t", or_dash(m->name.host), m->name.addr, m->release[0] ? m->release : "< 0.8.0");
+    buf_printf(out, "  %s\t%s\t%s\t", or_dash(m->name.host), m->name.addr, or_dash(m->release));
     if (mount_age_us(s, m) > REPORT_FRESH_US)
         buf_printf(out, "%s ago\t", phrase_duration(mount_age_us(s, m)).text);
     else

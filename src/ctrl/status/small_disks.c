@@ -104,7 +104,7 @@ json_t *small_disks_json(const struct status *s)
 {
     struct layout l;
     struct spaces spaces;
-    if (!s->plan || s->view->format < FORMAT_GROWTH || !s->view->n_groups)
+    if (!s->plan || !s->view->n_groups)
         return json_null();
     const struct fleet f = fleet_of(s->view, s->plan, s->now_us);
     growth_build_layout(&f, &l);

@@ -12,7 +12,7 @@
 
 static const struct fs_snapshots *snapshots_of(const struct status *s)
 {
-    return s->plan && s->view->format >= FORMAT_SNAPSHOTS ? s->plan->snapshots.all : NULL;
+    return s->plan ? s->plan->snapshots.all : NULL;
 }
 
 struct census {

@@ -219,12 +219,8 @@ void status_init(struct status *s, const struct ctrl_view *v, const struct ctrl_
     collect(s, v, p, now_us);
     judge_groups(s);
     judge_copies(s);
-    if (!p) {
-        if (v->format < FORMAT_REPORTS)
-            problem_add(&s->problems, PROBLEM_UPGRADE, NULL,
-                        "lost machines and full disks show only in .ctrl/status until all nodes are upgraded");
+    if (!p)
         return;
-    }
     judge_disks(s); /* A hanging disk explains a machine's lag. */
     judge_old_copies(s);
     judge_machines(s);

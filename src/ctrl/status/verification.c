@@ -8,7 +8,7 @@
 
 static const struct verify_record *record_of(const struct status *s)
 {
-    return s->plan && s->view->format >= FORMAT_SNAPSHOTS ? s->plan->verification.record : NULL;
+    return s->plan ? s->plan->verification.record : NULL;
 }
 
 static void add_finding(struct status *s, const struct verify_record *r, const struct verify_finding *f)

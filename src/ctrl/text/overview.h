@@ -5,8 +5,7 @@
 
 #include "ctrl/status/status.h"
 
-/* The lower half of `number` in a CTRL_READ_STATUS that asks for the overview. Releases before 0.15.0 neither send nor
- * read that half, so an older mount or leader gives the details. */
+/* The lower half of `number` in a CTRL_READ_STATUS that asks for the overview. */
 #define CTRL_READ_OVERVIEW 0x6f766572u
 
 /* The limit for a sound cluster of up to OVERVIEW_MACHINES machines. Each further machine adds a line. */

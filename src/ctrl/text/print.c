@@ -6,7 +6,6 @@
 #include "ctrl/status/outage_advice.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
-#include "ctrl/near_limit_rows.h"
 
 void ctrl_print_config(const struct ctrl_config *c, struct buf *out)
 {
@@ -116,10 +115,10 @@ static void print_report(const struct status_machine *m, struct buf *out)
 static void print_stamps(const struct ctrl_report *r, struct buf *out)
 {
     const char *separator = " stamps=";
-    ARRAY_FOR_EACH(const struct ctrl_report_metric, row, r->metrics, r->n_metrics) {
-        if (row->id != CTRL_METRIC_RETURNING_STAMP || !row->scope || row->scope > r->n_replicas)
+    ARRAY_FOR_EACH(const struct ctrl_report_replica, replica, r->replicas, r->n_replicas) {
+        if (!replica->returning_stamp_us)
             continue;
-        buf_printf(out, "%s%lu:%lu", separator, r->replicas[row->scope - 1].gid, row->value);
+        buf_printf(out, "%s%lu:%lu", separator, replica->gid, replica->returning_stamp_us);
         separator = ",";
     }
 }
@@ -167,10 +166,10 @@ static void print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, ui
             print_report(m, out);
         if (m->report && mode == GROWTH_ON)
             print_growth(&f, &s, m, out);
-        if (m->report && for_statfs)
+        if (m->report && for_statfs) {
             print_stamps(m->report, out);
-        if (m->report && for_statfs && v->format >= FORMAT_UPKEEP)
             print_filling(&f, m->report, out);
+        }
         buf_printf(out, "\n");
     }
     status_release(&s);
@@ -183,7 +182,7 @@ void ctrl_print_nodes(const struct ctrl_view *v, const struct ctrl_plan *p, uint
 
 void ctrl_print_disks(const struct ctrl_view *v, const struct ctrl_plan *p, uint64_t now_us, struct buf *out)
 {
-    print_nodes(v, p, now_us, v->format >= FORMAT_HEALTH, out);
+    print_nodes(v, p, now_us, true, out);
 }
 
 /* ---- the last lines of `health` ---- */

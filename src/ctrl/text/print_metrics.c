@@ -140,6 +140,8 @@ static void print_metric(const struct ctrl_plan *p, enum ctrl_metric id, uint64_
         const struct ctrl_report *r = &p->nodes[i].report;
         if (id == CTRL_METRIC_LATENCY && plan_fresh(&p->nodes[i], now_us))
             print_latency(r, out);
+        if (id == CTRL_METRIC_FORMAT && plan_fresh(&p->nodes[i], now_us))
+            print_sample(r, &(struct ctrl_report_metric){.id = id, .value = r->format}, out);
         for (unsigned k = 0; plan_fresh(&p->nodes[i], now_us) && k < r->n_metrics; k++)
             if (r->metrics[k].id == id)
                 print_sample(r, &r->metrics[k], out);

@@ -4,7 +4,7 @@
 #include "ctrl/verify/verify.h"
 
 #define BYTES_PER_FILE 128u
-/* Of several shards together. Before FORMAT_MENDING nothing else bounds a check. */
+/* Of several shards together. */
 #define CHECK_BYTES_MAX (UINT64_C(256) << 20)
 
 uint64_t verify_bytes(const struct ctrl_plan *p, const struct ctrl_view *v, uint32_t first, uint32_t count,

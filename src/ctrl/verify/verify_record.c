@@ -91,7 +91,7 @@ const struct ctrl_member *verify_finding_member(const struct ctrl_view *v, const
 
 bool verify_finding_is_shown(const struct ctrl_view *v, const struct verify_finding *f)
 {
-    return verify_finding_member(v, f) && (f->fault != FAULT_DAMAGED || v->format < FORMAT_HEALTH);
+    return verify_finding_member(v, f) && f->fault != FAULT_DAMAGED;
 }
 
 static unsigned finding_index(const struct verify_record *r, uint64_t member, enum verify_fault fault)

@@ -1,5 +1,4 @@
 /* What this node counts, and how it travels: as rows of the report that a poll carries (ctrl/metric.h). */
-#include "ctrl/near_limit_rows.h"
 #include "kv/lock/protocol.h"
 #include "kv/move/size.h"
 #include "node/internal.h"
@@ -149,16 +148,6 @@ static void put_node(const struct node *n, struct rows *to)
     put_latency(n, to);
 }
 
-/* True if the member has stopped for lack of space. A shorter wait usually ends by the release of the ballast. A
- * follower with a full table goes on until its queue of entries overflows. */
-static bool awaits_space(const struct node *n, const struct replica *r)
-{
-    const struct pipeline *p = &r->pipeline;
-    bool table_stops = r->save.table_full && p->stalled_us && (r->role == RAFT_LEADER || p->drops_entries);
-    return (p->disk_full && n->now_us >= p->committing_us + HEALTH_HANG_US) ||
-           (table_stops && n->now_us >= p->stalled_us + HEALTH_HANG_US);
-}
-
 static void put_replica(const struct node *n, const struct replica *r, uint32_t scope, struct rows *to)
 {
     struct raft_status s;
@@ -172,8 +161,6 @@ static void put_replica(const struct node *n, const struct replica *r, uint32_t 
     uint64_t missing_bytes = MAX(r->install.room.missing_bytes, r->rebuild.room.missing_bytes);
     if (r->shortage.copy_must_go)
         put(to, scope, CTRL_METRIC_COPY_MUST_GO, 0, 1);
-    if (awaits_space(n, r))
-        put(to, scope, CTRL_METRIC_AWAITS_SPACE, 0, 1);
     if (missing_bytes)
         put(to, scope, CTRL_METRIC_ROOM_MISSING, 0, missing_bytes);
     for (unsigned i = 0; i < r->moves.n_pulls; i++)
@@ -199,85 +186,33 @@ static void put_replica(const struct node *n, const struct replica *r, uint32_t 
         if (raft_peer_status(r->raft, c->members[i].id, &peer) && peer.needs_snapshot)
             put(to, scope, CTRL_METRIC_NEEDS_SNAPSHOT, c->members[i].id, 1);
     ARRAY_FOR_EACH(const struct yielding_copy, copy, r->pass_summary.yielding, r->pass_summary.n_yielding)
-        if (n->manifest.format >= FORMAT_UPKEEP)
-            put(to, scope, CTRL_METRIC_COPY_YIELDS, copy->member, copy->yields);
+        put(to, scope, CTRL_METRIC_COPY_YIELDS, copy->member, copy->yields);
 }
 
 /* Mounts trust the leases of a lost leader for so long, and the survivor may not know those mounts. */
 #define OLD_LEASES_US LEASE_TRUST_US
 static_assert(READ_LEASE_US + READ_LEASE_KERNEL_MARGIN_US <= OLD_LEASES_US, "read leases lapse before locks");
 
-/* Returns the highest epoch of the shards that the group no longer has. Its report does not list those. */
-static uint64_t dropped_epoch(const struct kv *k)
+bool metrics_knows_recovery(const struct replica *r)
 {
-    uint64_t epoch = 0;
-    for (uint32_t s = 0; s < kv_nshards(k); s++) {
-        struct kv_shard_status status;
-        kv_shard_status(k, s, &status);
-        epoch = status.state == KV_NONE ? MAX(epoch, status.epoch) : epoch;
-    }
-    return epoch;
+    return r->state == REPLICA_RUNNING && r->kv && r->role == RAFT_LEADER && r->applied.term == r->role_term &&
+           r->applied.index >= raft_config_index(r->raft);
 }
 
 /* A recovery relies on a leader's report of its shards only if no entry in flight changes them (ctrl/recovery.h). A
  * survivor's KV_RECOVER is in its own term, and before its configuration. */
 static void put_recovery(const struct node *n, const struct replica *r, uint32_t scope, struct rows *to)
 {
-    if (!r->kv || r->role != RAFT_LEADER || r->applied.term != r->role_term ||
-        r->applied.index < raft_config_index(r->raft) || kv_format(r->kv) < FORMAT_RECOVERY)
-        return;
     bool old_leases_may_hold = kv_recovery_id(r->kv) && n->now_us < MAX(n->options.now_us, r->order.begun_us) + OLD_LEASES_US;
-    const struct recovery_fork *fork = &r->desc.history.fork;
     if (kv_recovery_id(r->kv))
         put(to, scope, CTRL_METRIC_RECOVERED, 0, kv_recovery_id(r->kv));
-    if (fork->term && r->desc.history.id == kv_recovery_id(r->kv)) {
-        put(to, scope, CTRL_METRIC_FORK_PARENT, 0, fork->parent);
-        put(to, scope, CTRL_METRIC_FORK_INDEX, 0, fork->index);
-        put(to, scope, CTRL_METRIC_FORK_TERM, 0, fork->term);
-    }
-    if (n->view.recovery.running)
-        put(to, scope, CTRL_METRIC_DROPPED_EPOCH, 0, dropped_epoch(r->kv));
     if (!old_leases_may_hold && r->applied.index >= r->moves.phase_index)
         put(to, scope, CTRL_METRIC_SHARDS_EXACT, 0, 1);
-}
-
-static void put_near_limits(const struct near_limits *list, uint32_t scope, struct rows *to)
-{
-    const struct unfinished_rollback *rollbacks = list->unfinished.all;
-    for (unsigned i = 0; i < list->unfinished.n; i++)
-        if (rollbacks[i].is_interrupted)
-            to->n += rollback_to_rows(&rollbacks[i], scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
-    for (unsigned i = 0; i < list->n; i++)
-        to->n += near_limit_to_rows(&list->all[i], scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
-    if (list->largest.used_bytes)
-        to->n += largest_directory_to_rows(&list->largest, scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
-}
-
-static void put_silent_owners(struct bytes volumes, uint32_t scope, struct rows *to)
-{
-    while (volumes.len) {
-        struct bytes volume = bytes_take_field(&volumes, 0);
-        to->n += silent_owner_to_rows(volume, scope, &to->rows[to->n], METRICS_PER_REPORT_MAX - to->n);
-    }
-}
-
-/* Also reports the flags of replicas that have halted. */
-static void put_disk_signs(const struct node *n, const struct disk_signs *of_replicas, struct rows *to)
-{
-    const struct disk_signs *s = &n->disk_watch.signs;
-    put(to, 0, CTRL_METRIC_DISK_WAIT, 0, s->wait_us / 1000000);
-    put_counted(to, CTRL_METRIC_DISK_WAIT_READS, 0, n->disk_watch.waits_for_read);
-    put_counted(to, CTRL_METRIC_DISK_WRITE_MIN, 0, s->write_min_us);
-    put_counted(to, CTRL_METRIC_DISK_WRITE_MAX, 0, s->write_max_us);
-    for (uint32_t i = 0; i < n->n_replicas; i++)
-        if (of_replicas[i].flags)
-            put(to, i + 1, CTRL_METRIC_DISK_FLAGS, 0, of_replicas[i].flags);
 }
 
 static void put_bad_rows(const struct node *n, struct rows *to)
 {
     put_counted(to, CTRL_METRIC_MENDED_ROWS, 0, n->metrics.mended_rows);
-    put_counted(to, CTRL_METRIC_MENDED_BOOT, 0, n->metrics.mended_rows ? n->options.boot : 0);
     for (uint32_t i = 0; i < n->n_replicas; i++) {
         const struct bad_row_set *s = &n->replicas[i]->mender.rows;
         if (!s->n || n->replicas[i]->desc.old)
@@ -287,17 +222,15 @@ static void put_bad_rows(const struct node *n, struct rows *to)
     }
 }
 
-void metrics_report(const struct node *n, bool disk_full, const struct disk_signs *of_replicas, struct arena *a, struct ctrl_report *to)
+void metrics_report(const struct node *n, bool disk_full, struct arena *a, struct ctrl_report *to)
 {
     struct rows rows = {.rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows.rows))};
-    put(&rows, 0, CTRL_METRIC_FORMAT, 0, n->options.format); /* first: it must not be among those that do not fit */
-    put_counted(&rows, CTRL_METRIC_MACHINE_ID, 0, n->options.machine_id);
     put_counted(&rows, CTRL_METRIC_KEPT_SPARE, 0, n->options.spare);
     put(&rows, 0, CTRL_METRIC_DISK_FULL, 0, disk_full);
-    put_disk_signs(n, of_replicas, &rows);
+    put(&rows, 0, CTRL_METRIC_DISK_WAIT, 0, n->disk_watch.signs.wait_us / 1000000);
     put_bad_rows(n, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
-        if (n->replicas[i]->state == REPLICA_RUNNING)
+        if (metrics_knows_recovery(n->replicas[i]))
             put_recovery(n, n->replicas[i], i + 1, &rows);
     for (uint32_t i = 0; i < n->n_replicas; i++)
         if (n->replicas[i]->desc.old && n->replicas[i]->state == REPLICA_REFUSED)
@@ -305,13 +238,6 @@ void metrics_report(const struct node *n, bool disk_full, const struct disk_sign
         else if (replica_votes(n->replicas[i]))
             put_replica(n, n->replicas[i], i + 1, &rows);
     put_node(n, &rows);
-    for (uint32_t i = 0; i < n->n_replicas; i++)
-        put_near_limits(&n->replicas[i]->limit_monitor.result, i + 1, &rows);
-    for (uint32_t i = 0; i < n->n_replicas; i++)
-        if (n->replicas[i]->returning.stamp_us)
-            put(&rows, i + 1, CTRL_METRIC_RETURNING_STAMP, 0, n->replicas[i]->returning.stamp_us);
-    for (uint32_t i = 0; i < n->n_replicas; i++)
-        put_silent_owners(buf_bytes(&n->replicas[i]->silent_owners.volumes), i + 1, &rows);
     ARRAY_FOR_EACH(const struct survey_assignment, assigned, n->survey.assignments, SURVEY_PEERS_MAX)
         put_unreached(&assigned->peer, &rows); /* last: these rows must not displace any that the planner reads */
     to->metrics = rows.rows;

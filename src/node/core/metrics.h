@@ -27,7 +27,8 @@ void metrics_count_local_read(struct node *n);
 void metrics_count_mended_row(struct node *n);
 void metrics_outside(struct node *n, const struct ctrl_report_metric *rows, unsigned count);
 /* The report must list the replicas in the node's order. The rows are allocated from the arena. */
-void metrics_report(const struct node *n, bool disk_full, const struct disk_signs *of_replicas, struct arena *a,
-                    struct ctrl_report *to);
+void metrics_report(const struct node *n, bool disk_full, struct arena *a, struct ctrl_report *to);
+/* True if the replica leads a shard group, and has applied the last recovery in its log. */
+bool metrics_knows_recovery(const struct replica *r);
 
 #endif

@@ -30,6 +30,7 @@ struct held_poll {
     struct pending pending;
     uint64_t version;
     bool delta;       /* The sender accepts a delta view. */
+    bool fields;      /* As in the poll. */
     bool node;        /* The sender is a node, and the poll carried a report. */
     unsigned replies; /* How often a new view was sent for this poll. */
 };
@@ -199,11 +200,13 @@ void admin_request(struct node *n, uint64_t conn, const struct msg *m)
 
 /* ---- the view ---- */
 
-static void send_view(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, uint64_t have, bool delta)
+static void send_view(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id, uint64_t have, bool delta,
+                      bool fields)
 {
     struct msg m = {.kind = MSG_VIEW, .view = {.time_us = ctrl_time_us(r->ctrl)}};
     const struct ctrl_view *v = ctrl_view(r->ctrl);
     m.view.changed = v->version > have;
+    m.view.fields = fields;
     if (m.view.changed)
         m.view.view = *v;
     if (m.view.changed && delta)
@@ -234,7 +237,7 @@ static bool still_held(struct node *n, struct replica *r, struct held_poll *p)
 static bool answer_poll(struct node *n, struct replica *r, struct held_poll *p)
 {
     bool again = p->node && ctrl_view(r->ctrl)->version > p->version && p->replies < RESENDS_MAX;
-    send_view(n, r, p->pending.conn, p->pending.request_id, p->version, p->delta);
+    send_view(n, r, p->pending.conn, p->pending.request_id, p->version, p->delta, p->fields);
     pending_set_deadline(n, &p->pending, n->now_us + ((uint64_t)RESEND_US << p->replies++));
     return again;
 }
@@ -272,11 +275,12 @@ static void hold_poll(struct node *n, struct replica *r, uint64_t conn, const st
 {
     bool at_once = ctrl_view(r->ctrl)->version > m->poll.version && !r->admin.deferred && !owed_later(n, r, conn);
     if (earlier && !at_once && !m->poll.has_report)
-        send_view(n, r, conn, earlier->pending.request_id, UINT64_MAX, false);
+        send_view(n, r, conn, earlier->pending.request_id, UINT64_MAX, false, false);
     if (earlier)
         pending_free(n, &earlier->pending);
     struct held_poll *p = pending_add(n, r, &r->admin.polls, &poll_kind, conn, m->id);
-    *p = (struct held_poll){p->pending, .version = m->poll.version, .delta = m->poll.delta, .node = m->poll.has_report};
+    *p = (struct held_poll){p->pending, .version = m->poll.version, .delta = m->poll.delta,
+                            .fields = m->poll.fields, .node = m->poll.has_report};
     pending_set_deadline(n, &p->pending, n->now_us + MIN(m->poll.hold_us, HOLD_US_MAX));
     if (at_once && !answer_poll(n, r, p))
         pending_free(n, &p->pending);
@@ -420,7 +424,7 @@ static struct plan_contacts contacts_of(const struct node *n, const struct repli
 void admin_serve_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *request)
 {
     if (request->kind == MSG_POLL) {
-        send_view(n, r, conn, request->id, request->poll.version, request->poll.delta);
+        send_view(n, r, conn, request->id, request->poll.version, request->poll.delta, request->poll.fields);
         return;
     }
     struct msg m = {.kind = MSG_CTRL_TEXT};

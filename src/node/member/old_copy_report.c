@@ -1,11 +1,10 @@
 #include "node/member/old_copy_report.h"
 
-#include "ctrl/repair/old_copies.h"
 #include "node/internal.h"
 
-static bool is_reported(const struct node *n, const struct replica *r)
+static bool is_reported(const struct replica *r)
 {
-    return n->options.format >= FORMAT_GUIDED && r->desc.old && !r->desc.alone &&
+    return r->desc.old && !r->desc.alone &&
            (r->desc.kept || (r->files != FILES_DISCARDED && r->state != REPLICA_DELETED));
 }
 
@@ -25,32 +24,34 @@ static struct old_copy describe(const struct node *n, const struct replica *r)
     };
 }
 
-/* The rows of the old copies come first, because a report has a limited number of rows. */
-void old_copy_report(const struct node *n, struct arena *a, struct ctrl_report *report)
+static void remove_kept_copies(const struct node *n, struct arena *a, struct ctrl_report *report)
 {
     const struct ctrl_report all = *report;
     uint32_t scopes[REPLICAS_MAX + 1] = {0}; /* The new scope of each old one. 0: the replica is left out. */
-    bool has_old = false;
-    for (unsigned i = 0; i < n->n_replicas; i++)
-        has_old |= is_reported(n, n->replicas[i]);
-    if (!has_old)
-        return;
-    struct ctrl_report_replica *replicas = arena_alloc(a, n->n_replicas * sizeof(*replicas));
-    struct ctrl_report_metric *rows = arena_alloc(a, METRICS_PER_REPORT_MAX * sizeof(*rows));
+    struct ctrl_report_replica *replicas = arena_alloc(a, all.n_replicas * sizeof(*replicas));
+    struct ctrl_report_metric *rows = arena_alloc(a, all.n_metrics * sizeof(*rows));
     report->replicas = replicas;
     report->metrics = rows;
     report->n_replicas = report->n_metrics = 0;
     for (unsigned i = 0; i < n->n_replicas; i++) {
-        const struct old_copy copy = describe(n, n->replicas[i]);
-        if (is_reported(n, n->replicas[i]) && report->n_metrics < METRICS_PER_REPORT_MAX / 2)
-            report->n_metrics += old_copy_to_rows(&copy, &rows[report->n_metrics]);
         if (n->replicas[i]->desc.kept)
             continue;
         replicas[report->n_replicas++] = all.replicas[i];
         scopes[i + 1] = report->n_replicas;
     }
     ARRAY_FOR_EACH(const struct ctrl_report_metric, row, all.metrics, all.n_metrics)
-        if ((!row->scope || scopes[row->scope]) && report->n_metrics < METRICS_PER_REPORT_MAX)
+        if (!row->scope || scopes[row->scope])
             rows[report->n_metrics++] =
                 (struct ctrl_report_metric){scopes[row->scope], row->id, row->label, row->value};
+}
+
+void old_copy_report(const struct node *n, struct arena *a, struct ctrl_report *report)
+{
+    struct old_copy *copies = arena_alloc(a, n->n_replicas * sizeof(*copies));
+    for (unsigned i = 0; i < n->n_replicas; i++)
+        if (is_reported(n->replicas[i]))
+            copies[report->n_old_copies++] = describe(n, n->replicas[i]);
+    report->old_copies = copies;
+    if (report->n_old_copies)
+        remove_kept_copies(n, a, report);
 }

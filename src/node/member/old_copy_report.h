@@ -4,7 +4,7 @@
 
 #include "node/node.h"
 
-/* Adds rows for each old copy that has files, and removes the kept copies from the report's list of replicas. */
+/* Lists each old copy that has files, and removes the kept copies from the report's list of replicas. */
 void old_copy_report(const struct node *n, struct arena *a, struct ctrl_report *report);
 
 #endif

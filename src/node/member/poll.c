@@ -5,6 +5,7 @@
  * nobody has heard of is sent again. A controller that does not answer in time is left for the next in the list (P30). */
 #include "node/internal.h"
 #include "node/member/old_copy_report.h"
+#include "node/member/report_facts.h"
 
 #define POLL_HOLD_US 1000000u
 #define POLL_TIMEOUT_US 600000u  /* beyond that */
@@ -98,10 +99,8 @@ static void make_report(struct node *n, struct arena *a, struct ctrl_report *to)
                 .gid = r->desc.gid, .incarnation = r->desc.incarnation, .member = r->desc.member, .lost = r->state == REPLICA_REFUSED};
     }
     to->replicas = replicas;
-    struct disk_signs *signs = arena_alloc(a, (n->n_replicas + 1) * sizeof(*signs));
-    for (unsigned i = 0; i < n->n_replicas; i++)
-        signs[i] = disk_watch_signs(n, n->replicas[i]);
-    metrics_report(n, is_disk_full(n), signs, a, to);
+    report_facts(n, a, replicas, to);
+    metrics_report(n, is_disk_full(n), a, to);
     old_copy_report(n, a, to);
 }
 
@@ -130,7 +129,8 @@ static void send_presence(struct node *n)
 static void poll_send(struct node *n)
 {
     struct msg m = {.kind = MSG_POLL, .id = n->poll.silences ? n->poll.id : n->next_request++,
-                    .poll = {.version = n->view.version, .hold_us = POLL_HOLD_US, .delta = n->view_state.accepts_delta, .has_report = !n->view_state.saving}};
+                    .poll = {.version = n->view.version, .hold_us = POLL_HOLD_US, .delta = n->view_state.accepts_delta,
+                             .fields = n->manifest.format >= FORMAT_FIELDS, .has_report = !n->view_state.saving}};
     arena_reset(&n->arena);
     make_report(n, &n->arena, &m.poll.report);
     if (!n->poll.id || n->poll.held)

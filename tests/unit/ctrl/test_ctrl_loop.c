@@ -151,7 +151,7 @@ static void node_report(struct sim *s, struct sim_node *n)
 {
     static struct ctrl_report_shard shards[REPLICAS][NSHARDS];
     struct ctrl_report_replica replicas[REPLICAS] = {0};
-    struct ctrl_report report = {.node = n->id, .view = n->seen, .replicas = replicas};
+    struct ctrl_report report = {.node = n->id, .view = n->seen, .replicas = replicas, .format = FORMAT_FLOOR};
     memcpy(report.addr, n->addr, sizeof(report.addr));
     for (unsigned i = 0; i < REPLICAS; i++) {
         const struct sim_replica *r = &n->replicas[i];
@@ -333,6 +333,7 @@ static void sim_init(struct sim *s, uint64_t seed)
     memset(s, 0, sizeof(*s));
     prng_init(&s->r, seed);
     world_init(&s->w, NSHARDS);
+    assert_int_equal(world_do(&s->w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_FLOOR}).err, RGKV_OK);
     s->now_us = 5000000;
     s->p = ctrl_plan_new(s->now_us);
     for (unsigned i = 0; i < VIEWS; i++)

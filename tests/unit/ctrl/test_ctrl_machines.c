@@ -8,7 +8,6 @@
 #include "ctrl/status/status.h"
 #include "tests/unit/ctrl_world.h"
 #include "tests/unit/unit.h"
-#include "ctrl/near_limit_rows.h"
 
 #define NODES 7u
 #define GIB (UINT64_C(1) << 30)
@@ -39,8 +38,6 @@ static const struct fleet *fleet(void)
 static void report(unsigned node)
 {
     struct ctrl_report_shard shard = {.state = KV_SERVING, .bytes = t.file_bytes};
-    struct ctrl_report_metric metrics[] = {{.id = CTRL_METRIC_FORMAT, .value = ctrl_view(t.w.c)->format},
-                                           {.id = CTRL_METRIC_MACHINE_ID, .value = t.nodes[node].machine_id}};
     struct ctrl_report_replica leader = {101,           group()->incarnation, group()->members[0].id, .leader = true,
                                          .n_shards = 1, .shards = &shard};
     ARRAY_FOR_EACH(const struct ctrl_member, m, group()->members, group()->n)
@@ -51,8 +48,8 @@ static void report(unsigned node)
                             .disk_total = 1000 * GIB,
                             .n_replicas = node == 1,
                             .replicas = &leader,
-                            .n_metrics = ARRAY_LEN(metrics),
-                            .metrics = metrics};
+                            .format = ctrl_view(t.w.c)->format,
+                            .machine_id = t.nodes[node].machine_id};
     memcpy(r.addr, t.nodes[node].addr, sizeof(r.addr));
     ctrl_plan_report(t.plan, &r, t.now_us);
     if (!t.nodes[node].port_closed)

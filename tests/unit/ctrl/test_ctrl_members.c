@@ -335,7 +335,8 @@ TEST(a_machine_at_the_address_of_a_member_that_joins_takes_its_place)
     struct ctrl_plan *p = ctrl_plan_new(0);
     add(&w, 101, 0, "g:1");
     uint64_t id = last(&w, 101).id;
-    struct ctrl_report other = {.node = 0x51, .addr = "e:1"}, there = {.node = 0xa0, .addr = "g:1"};
+    struct ctrl_report other = {.node = 0x51, .addr = "e:1", .format = FORMAT_FLOOR};
+    struct ctrl_report there = {.node = 0xa0, .addr = "g:1", .format = FORMAT_FLOOR};
     ctrl_plan_report(p, &other, 1000);
     assert_false(asked(p, &w, CTRL_BIND, id, 2000));
     ctrl_plan_report(p, &there, 3000);

@@ -44,12 +44,12 @@ static struct fleet report(struct fixture *f)
                                         .members = {{C, true, true}},
                                         .n_shards = 1,
                                         .shards = &shard};
-        struct ctrl_report_metric rows[OLD_COPY_ROWS] = {{1, CTRL_METRIC_RECOVERED, .value = group(f)->recovery.id},
-                                                         {1, CTRL_METRIC_SHARDS_EXACT, .value = 1},
-                                                         {1, CTRL_METRIC_BAD_ROWS, .value = f->bad_rows}};
-        struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 3, rows};
-        if (member != C)
-            all.n_metrics = f->copies[member - A].member ? old_copy_to_rows(&f->copies[member - A], rows) : 0;
+        struct ctrl_report_metric rows[] = {{1, CTRL_METRIC_RECOVERED, .value = group(f)->recovery.id},
+                                            {1, CTRL_METRIC_SHARDS_EXACT, .value = 1},
+                                            {1, CTRL_METRIC_BAD_ROWS, .value = f->bad_rows}};
+        struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = member == C ? 3 : 0, rows};
+        all.old_copies = &f->copies[member - A];
+        all.n_old_copies = member != C && all.old_copies->member;
         all.disk_free = f->disk_free;
         all.disk_total = 10 * GIB;
         snprintf(all.addr, sizeof(all.addr), "%c:1", (int)('a' + member - A));

@@ -20,6 +20,7 @@ static void stage_init(struct stage *st, uint32_t nshards)
 {
     memset(st, 0, sizeof(*st));
     world_init(&st->w, nshards);
+    assert_int_equal(world_do(&st->w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_FLOOR}).err, RGKV_OK);
     st->now_us = 100 * S;
     st->p = ctrl_plan_new(st->now_us);
 }
@@ -54,7 +55,7 @@ static const struct ctrl_group *group(const struct stage *st, uint64_t gid) { re
 
 static void heard_blank(struct stage *st, uint64_t node, const char *addr)
 {
-    struct ctrl_report r = {.node = node};
+    struct ctrl_report r = {.node = node, .format = FORMAT_FLOOR};
     strncpy(r.addr, addr, sizeof(r.addr) - 1);
     ctrl_plan_report(st->p, &r, st->now_us);
 }
@@ -714,8 +715,7 @@ static void a_group_that_left_is_not_retired_while_it_holds_or_drops(void **stat
 
 static void heard_format(struct stage *st, uint64_t node, const char *addr, uint32_t format)
 {
-    struct ctrl_report_metric metric = {.id = CTRL_METRIC_FORMAT, .value = format};
-    struct ctrl_report r = {.node = node, .version = "0.x", .n_metrics = format > FORMAT_FIRST, .metrics = &metric}; /* the first release says nothing */
+    struct ctrl_report r = {.node = node, .version = "0.x", .format = format};
     strncpy(r.addr, addr, sizeof(r.addr) - 1);
     ctrl_plan_report(st->p, &r, st->now_us);
 }
@@ -740,7 +740,7 @@ static void a_new_format_waits_for_every_node(void **state)
     stage_next(&st);
     assert_int_equal(stage_count(&st, CTRL_FORMAT), 0); /* b is silent */
     heard_format(&st, 71, "b:1", FORMAT_NEWEST);
-    heard_format(&st, 80, "spare:1", FORMAT_FIRST);
+    heard_format(&st, 80, "spare:1", FORMAT_FLOOR);
     stage_next(&st);
     assert_int_equal(stage_count(&st, CTRL_FORMAT), 0);
     assert_status_has(&st, "waits until all nodes are upgraded", true);
@@ -807,9 +807,10 @@ static void the_next_leader_knows_since_when_a_node_is_silent(void **state)
 static void heard_of_an_older_copy(struct stage *st)
 {
     const struct ctrl_group *g = group(st, 1);
-    const struct ctrl_report_metric metrics[] = {{.id = CTRL_METRIC_FORMAT, .value = FORMAT_NEWEST}, {.scope = 1, .id = CTRL_METRIC_OLD, .value = 1}};
+    const struct ctrl_report_metric metrics[] = {{.scope = 1, .id = CTRL_METRIC_OLD, .value = 1}};
     struct ctrl_report_replica replica = {.gid = 1, .incarnation = g->incarnation, .member = g->members[1].id, .lost = true};
-    struct ctrl_report r = {.node = 71, .addr = "b:1", .n_replicas = 1, .replicas = &replica, .n_metrics = 2, .metrics = metrics};
+    struct ctrl_report r = {.node = 71, .addr = "b:1", .n_replicas = 1, .replicas = &replica, .n_metrics = 1, .metrics = metrics,
+                            .format = FORMAT_NEWEST};
     ctrl_plan_report(st->p, &r, st->now_us);
 }
 
@@ -840,9 +841,8 @@ static void P33_a_member_that_was_set_back_gets_a_successor_at_the_same_node(voi
 
 static void heard_keys(struct stage *st, uint64_t node, const char *addr, uint64_t key, uint64_t keys_age)
 {
-    const struct ctrl_report_metric rows[] = {
-        {0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST}, {0, CTRL_METRIC_KEY, 0, key}, {0, CTRL_METRIC_KEYS_AGE, 0, keys_age}};
-    struct ctrl_report r = {.node = node, .version = "0.x", .metrics = rows, .n_metrics = ARRAY_LEN(rows)};
+    const struct ctrl_report_metric rows[] = {{0, CTRL_METRIC_KEY, 0, key}, {0, CTRL_METRIC_KEYS_AGE, 0, keys_age}};
+    struct ctrl_report r = {.node = node, .version = "0.x", .metrics = rows, .n_metrics = ARRAY_LEN(rows), .format = FORMAT_NEWEST};
     strcpy(r.addr, addr);
     ctrl_plan_report(st->p, &r, st->now_us);
 }
@@ -890,13 +890,13 @@ static void a_node_of_an_older_format_is_bound_no_more(void **state)
 {
     struct stage st;
     stage_init(&st, 4);
-    struct ctrl_command bind = {.op = CTRL_BIND, .gid = 1, .node = 70, .addr = "a:1", .epoch = FORMAT_FIRST};
+    struct ctrl_command bind = {.op = CTRL_BIND, .gid = 1, .node = 70, .addr = "a:1", .epoch = FORMAT_FLOOR};
     world_do(&st.w, (struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_NEWEST});
     world_join(&st.w, 1, "a:1");
-    heard_format(&st, 70, "a:1", FORMAT_FIRST);
+    heard_format(&st, 70, "a:1", FORMAT_FLOOR);
     assert_int_equal(stage_next(&st), 0);
     st.now_us += 4 * S;
-    heard_format(&st, 70, "a:1", FORMAT_FIRST);
+    heard_format(&st, 70, "a:1", FORMAT_FLOOR);
     assert_status_has(&st, "a:1 runs release 0.x: upgrade it", true);
     bind.incarnation = group(&st, 1)->incarnation;
     bind.member = group(&st, 1)->members[0].id;

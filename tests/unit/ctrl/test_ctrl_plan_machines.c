@@ -4,7 +4,6 @@
 #include "ctrl/plan/plan_machines.h"
 #include "ctrl/plan/plan_state.h"
 #include "tests/unit/unit.h"
-#include "ctrl/near_limit_rows.h"
 
 #define NOW_US 1000000u
 
@@ -21,15 +20,14 @@ static uint64_t id_of(char letter) { return letter == '0' ? 0 : (uint64_t)letter
 static void begin(const char *stored, const char *reported)
 {
     ctrl_plan_free(t.plan);
-    t = (struct fixture){.plan = ctrl_plan_new(0), .view.format = FORMAT_HEALTH, .inventory.machines = t.stored};
+    t = (struct fixture){.plan = ctrl_plan_new(0), .view.format = FORMAT_FLOOR, .inventory.machines = t.stored};
     t.plan->inventory.stored = &t.inventory;
     for (unsigned i = 0; stored[i]; i++)
         t.stored[t.inventory.n_machines++] = (struct inventory_machine){.node = i + 1, .machine_id = id_of(stored[i])};
     for (unsigned i = 0; reported[i]; i++) {
-        struct ctrl_report_metric id = {.id = CTRL_METRIC_MACHINE_ID, .value = id_of(reported[i])};
         t.view.controllers[t.view.n_controllers++] = (struct ctrl_member){.id = i + 1, .node = i + 1};
         if (reported[i] != '-')
-            ctrl_plan_report(t.plan, &(struct ctrl_report){.node = i + 1, .n_metrics = 1, .metrics = &id}, NOW_US);
+            ctrl_plan_report(t.plan, &(struct ctrl_report){.node = i + 1, .machine_id = id_of(reported[i])}, NOW_US);
     }
 }
 
@@ -109,13 +107,6 @@ static void a_silent_node_does_not_follow_a_disk_that_has_moved(void **state)
     assert_true(share(1, 3));
 }
 
-static void an_older_format_counts_nodes(void **state)
-{
-    begin("", "abb");
-    t.view.format = FORMAT_ROLLBACK;
-    assert_false(share(2, 3));
-}
-
 #define TEST(name) cmocka_unit_test_teardown(name, teardown)
 
 int main(void)
@@ -128,7 +119,6 @@ int main(void)
         TEST(a_silent_node_keeps_its_machine),
         TEST(a_silent_node_follows_the_reboot_of_its_machine),
         TEST(a_silent_node_does_not_follow_a_disk_that_has_moved),
-        TEST(an_older_format_counts_nodes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

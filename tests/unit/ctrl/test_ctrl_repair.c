@@ -8,7 +8,6 @@
 #include "ctrl/status/remedy.h"
 #include "ctrl/status/status.h"
 #include "tests/unit/ctrl_world.h"
-#include "ctrl/near_limit_rows.h"
 
 #define GID 101u
 #define OTHER_GID 102u
@@ -46,11 +45,11 @@ static void report(struct fixture *f)
                                         member,    member == C && !f->has_no_leader,
                                         .term = 1, .configured = !f->c_is_new};
         bool is_damaged = member == f->damaged || (member == A && f->a_is_damaged);
-        struct ctrl_report_metric metrics[] = {{1, CTRL_METRIC_COPY_MUST_GO, .value = member == f->without_room},
-                                               {1, CTRL_METRIC_DISK_FLAGS, .value = is_damaged ? DISK_DAMAGED : 0}};
+        r.disk_flags = is_damaged ? DISK_DAMAGED : 0;
+        struct ctrl_report_metric must_go = {1, CTRL_METRIC_COPY_MUST_GO, .value = member == f->without_room};
         for (uint64_t id = f->c_is_alone ? C : A; r.leader && id <= C; id++)
             r.members[r.n_members++] = (struct ctrl_report_member){id, true, id != f->silent};
-        struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 2, metrics};
+        struct ctrl_report all = {.node = member - A + 1, .n_replicas = 1, &r, .n_metrics = 1, &must_go};
         all.disk_free = f->disk_free;
         all.disk_total = f->disk_free ? UINT64_C(1) << 30 : 0;
         snprintf(all.addr, sizeof(all.addr), "%c:1", (int)('a' + member - A));

@@ -6,8 +6,9 @@
 
 #include <stdio.h>
 
-#include "ctrl/near_limit_rows.h"
+#include "base/near_limit.h"
 #include "ctrl/plan/plan_addresses.h"
+#include "base/near_limit.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
@@ -34,10 +35,9 @@ struct cluster {
     bool leaderless;
     bool leader_runs; /* The followers still hear the leader while its node is silent. */
     uint64_t now_us, last;
-    unsigned load;                       /* Entries that the leader appends in a step. */
-    struct near_limit near_limit;        /* Each member reports it, if it has a limit. */
-    struct unfinished_rollback rollback; /* Likewise, if it has a volume. */
-    unsigned repeats;                    /* The reports have it so many more times. */
+    unsigned load;                          /* Entries that the leader appends in a step. */
+    struct ctrl_report_directory directory; /* Each member reports it, if it has a name. */
+    unsigned repeats;                       /* The reports have it so many more times. */
     struct buf text;
 };
 
@@ -45,11 +45,11 @@ static void report(struct cluster *c, unsigned i)
 {
     const struct machine *m = &c->machines[i];
     struct ctrl_report_replica replica = {.gid = GID, .incarnation = 1, .member = FIRST_MEMBER + i, .term = 2};
-    struct ctrl_report_metric metrics[32] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST},
-                                             {0, CTRL_METRIC_DISK_WAIT, 0, m->disk_wait_s},
-                                             {0, CTRL_METRIC_BACKUP_TIMER, 0, m->backup_timer},
-                                             {0, CTRL_METRIC_DISK_FULL, 0, m->disk_full},
-                                             {1, CTRL_METRIC_LAST, 0, c->last}};
+    struct ctrl_report_metric metrics[] = {{0, CTRL_METRIC_DISK_WAIT, 0, m->disk_wait_s},
+                                           {0, CTRL_METRIC_BACKUP_TIMER, 0, m->backup_timer},
+                                           {0, CTRL_METRIC_DISK_FULL, 0, m->disk_full},
+                                           {1, CTRL_METRIC_LAST, 0, c->last}};
+    struct ctrl_report_directory directories[8];
     struct ctrl_report r = {.node = m->node, .disk_free = m->disk_free, .disk_total = 1000 * GIB};
     replica.leader = i == 0 && !c->leaderless;
     replica.leader_member = m->deaf || (c->machines[0].silent && !c->leader_runs) ? 0 : FIRST_MEMBER;
@@ -64,13 +64,12 @@ static void report(struct cluster *c, unsigned i)
     r.replicas = &replica;
     r.n_replicas = m->node == FIRST_NODE + i;
     r.metrics = metrics;
-    r.n_metrics = 5;
-    if (m->awaits_space)
-        metrics[r.n_metrics++] = (struct ctrl_report_metric){1, CTRL_METRIC_AWAITS_SPACE, 0, 1};
-    for (unsigned k = 0; *c->rollback.volume && k <= c->repeats; k++)
-        r.n_metrics += rollback_to_rows(&c->rollback, 1, metrics + r.n_metrics, ARRAY_LEN(metrics) - r.n_metrics);
-    for (unsigned k = 0; c->near_limit.limit_bytes && k <= c->repeats; k++)
-        r.n_metrics += near_limit_to_rows(&c->near_limit, 1, metrics + r.n_metrics, ARRAY_LEN(metrics) - r.n_metrics);
+    r.n_metrics = ARRAY_LEN(metrics);
+    r.format = FORMAT_NEWEST;
+    replica.awaits_space = m->awaits_space;
+    replica.directories = directories;
+    for (unsigned k = 0; *c->directory.name && k <= c->repeats; k++)
+        directories[replica.n_directories++] = c->directory;
     ctrl_plan_report(c->plan, &r, c->now_us);
 }
 
@@ -271,13 +270,13 @@ static void assert_warns(struct cluster *c, const char *kind, const char *subjec
 static void a_full_directory_is_named_only_to_those_who_may_see_it(void **state)
 {
     struct cluster *c = *state;
-    c->near_limit = (struct near_limit){19 * GIB, 20 * GIB, 6, "ledger", LIMIT_NEAR};
+    c->directory = (struct ctrl_report_directory){DIRECTORY_NEAR_LIMIT, 0, 19 * GIB, 20 * GIB, "ledger"};
     c->plan->inventory.shows_directories = true;
     step(c);
     assert_says(c, "sound: all files can be read and written");
     assert_warns(c, "volume_nearly_full", "ledger");
-    c->near_limit.used_bytes = 20 * GIB - 4096;
-    c->near_limit.level = LIMIT_FULL;
+    c->directory.used_bytes = 20 * GIB - 4096;
+    c->directory.fact = DIRECTORY_FULL;
     step(c);
     assert_says(c, "sound: the directory ledger is full");
     assert_warns(c, "volume_full", "ledger");
@@ -289,7 +288,7 @@ static void a_full_directory_is_named_only_to_those_who_may_see_it(void **state)
 static void an_unfinished_rollback_is_a_warning_with_its_command(void **state)
 {
     struct cluster *c = *state;
-    c->rollback = (struct unfinished_rollback){"my ledger", "before"};
+    c->directory = (struct ctrl_report_directory){DIRECTORY_ROLLBACK, .name = "my ledger", .snapshot = "before"};
     c->repeats = 1;
     c->plan->inventory.shows_directories = true;
     step(c);
@@ -304,7 +303,7 @@ static void an_unfinished_rollback_is_a_warning_with_its_command(void **state)
 static void a_directory_is_listed_once_with_its_plain_name_and_useful_advice(void **state)
 {
     struct cluster *c = *state;
-    c->near_limit = (struct near_limit){1000000, 1010000, 9, "my photos", LIMIT_FULL};
+    c->directory = (struct ctrl_report_directory){DIRECTORY_FULL, 0, 1000000, 1010000, "my photos"};
     c->repeats = 1;
     c->plan->inventory.shows_directories = true;
     step(c);
@@ -338,22 +337,6 @@ static void a_list_that_may_be_cut_gives_a_lower_bound(void **state)
     }
     buf_release(&line);
     problems_release(&list);
-}
-
-static void names_of_all_lengths_travel_in_rows(void **state)
-{
-    struct ctrl_report_metric rows[32];
-    struct near_limit sent = {3, 2}, got;
-    while (sent.name_len < sizeof(sent.name)) {
-        sent.name[sent.name_len] = (uint8_t)(255 - sent.name_len);
-        sent.name_len++;
-        unsigned n = near_limit_to_rows(&sent, 1, rows, ARRAY_LEN(rows));
-        assert_int_equal(near_limit_to_rows(&sent, 1, rows + n, n - 1), 0);
-        assert_true(near_limit_from_rows(rows, n, &got));
-        assert_int_equal(got.name_len, sent.name_len);
-        assert_memory_equal(got.name, sent.name, sent.name_len);
-        assert_false(near_limit_from_rows(rows, 1, &got));
-    }
 }
 
 static void an_enabled_timer_is_a_warning_until_a_backup_has_succeeded(void **state)
@@ -672,7 +655,8 @@ static void a_problem_of_a_newer_release_keeps_its_state_and_texts(void **state)
     struct problems list = {0};
     json_t *json =
         json_parse(bytes_str("{\"problems\": [{\"kind\": \"upgrade\", \"text\": \"later\"}, {\"kind\": \"new\", "
-                             "\"state\": \"down\", \"text\": \"100%s\", \"advice\": \"Do:\", \"machine\": 1, "
+                             "\"state\": \"down\", \"text\": \"100%s\", \"machine\": 1, "
+                             "\"remedies\": [{\"action\": \"new\", \"text\": \"Do:\", \"command\": \"x\"}], "
                              "\"commands\": [\"x\", 2]}]}"));
     problems_from_json(json, &list);
     ctrl_print_problems(&list, &c->text);
@@ -837,7 +821,6 @@ int main(void)
         ON_SOUND(a_directory_is_listed_once_with_its_plain_name_and_useful_advice),
         cmocka_unit_test(a_level_ends_at_a_lower_mark_than_it_begins),
         cmocka_unit_test(a_list_that_may_be_cut_gives_a_lower_bound),
-        cmocka_unit_test(names_of_all_lengths_travel_in_rows),
         ON_SOUND(an_enabled_timer_is_a_warning_until_a_backup_has_succeeded),
         ON_SOUND(the_disk_with_the_least_room_is_shown),
         ON_SOUND(a_machine_that_announces_a_new_address_is_lost_only_if_it_never_arrives),

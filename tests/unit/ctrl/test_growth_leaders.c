@@ -24,15 +24,15 @@ static struct fixture {
 static void report(struct ctrl_plan *plan, uint64_t node)
 {
     struct ctrl_report_replica replicas[1 + GROUPS];
-    struct ctrl_report_metric metrics[] = {{.id = CTRL_METRIC_FORMAT, .value = FORMAT_GROWTH},
-                                           {.id = CTRL_METRIC_AVOIDS_LEADING, .value = node == t.avoiding_node},
+    struct ctrl_report_metric metrics[] = {{.id = CTRL_METRIC_AVOIDS_LEADING, .value = node == t.avoiding_node},
                                            {.id = CTRL_METRIC_DISK_FULL, .value = node == t.full_node}};
     struct ctrl_report r = {.node = node,
                             .disk_free = 1ull << 40,
                             .disk_total = 1ull << 40,
                             .replicas = replicas,
                             .n_metrics = ARRAY_LEN(metrics),
-                            .metrics = metrics};
+                            .metrics = metrics,
+                            .format = FORMAT_FLOOR};
     snprintf(r.addr, sizeof(r.addr), "h%lu:1", node);
     ARRAY_FOR_EACH(const struct ctrl_group, g, t.groups, 1 + t.view.n_groups) {
         const struct ctrl_member *own = ctrl_member_on_node(g->members, g->n, node);
@@ -78,7 +78,7 @@ static void begin(const char *groups)
 {
     t = (struct fixture){.growth.mode = GROWTH_ON, .now_us = 100 * SECOND_US};
     t.view = (struct ctrl_view){
-        .format = FORMAT_GROWTH, .nshards = 1, .shards = &t.shard, .groups = t.groups + 1, .n_controllers = 3};
+        .format = FORMAT_FLOOR, .nshards = 1, .shards = &t.shard, .groups = t.groups + 1, .n_controllers = 3};
     set_group(0, "123");
     memcpy(t.view.controllers, t.groups[0].members, sizeof(t.view.controllers));
     for (size_t at = 0; at < strlen(groups); at += 4)

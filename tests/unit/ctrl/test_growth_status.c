@@ -5,7 +5,6 @@
 #include "ctrl/growth/outlook.h"
 #include "ctrl/machines/admin.h"
 #include "ctrl/machines/internal.h"
-#include "ctrl/near_limit_rows.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/status/small_disks.h"
 #include "ctrl/text/text.h"
@@ -42,7 +41,8 @@ static unsigned report_copy(struct ctrl_report_replica *leader, struct ctrl_repo
 static void report(unsigned node)
 {
     struct ctrl_report_shard shards[SHARDS];
-    struct ctrl_report_metric metrics[7] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_NEWEST}};
+    struct ctrl_report_metric metrics[3];
+    static const struct ctrl_report_directory largest = {DIRECTORY_LARGEST, .used_bytes = GIB, .name = "films"};
     struct ctrl_report_replica replica = {.gid = 101,
                                           .incarnation = 1,
                                           .member = 999 + node,
@@ -57,7 +57,7 @@ static void report(unsigned node)
                             .replicas = &replica,
                             .n_replicas = node < NODES,
                             .metrics = metrics,
-                            .n_metrics = 1};
+                            .format = FORMAT_NEWEST};
     for (uint32_t i = 0; i < SHARDS; i++) {
         shards[i] = (struct ctrl_report_shard){.shard = i,
                                                .epoch = world_at(&f.w, i)->epoch,
@@ -68,12 +68,12 @@ static void report(unsigned node)
     }
     for (unsigned i = 0; replica.leader && i < 3; i++)
         replica.members[replica.n_members++] = (struct ctrl_report_member){1000 + i, true, true};
-    if (replica.leader)
-        r.n_metrics += largest_directory_to_rows(&(struct largest_directory){0, GIB, "films"}, 1, metrics + 1, 2);
+    replica.directories = &largest;
+    replica.n_directories = replica.leader;
     if (replica.leader && f.copy.total_bytes)
         r.n_metrics += report_copy(&replica, metrics + r.n_metrics);
     if (node == f.damaged_node)
-        metrics[r.n_metrics++] = (struct ctrl_report_metric){1, CTRL_METRIC_DISK_FLAGS, 0, DISK_DAMAGED};
+        replica.disk_flags = DISK_DAMAGED;
     r.disk_total = (node < NODES ? 100 : f.fourth_disk_gib) * GIB;
     r.disk_free = r.disk_total - r.n_replicas * replica.table_bytes;
     snprintf(r.addr, sizeof(r.addr), "h%u:1", node);

@@ -1,10 +1,20 @@
 /* A leader whose disk has no free byte serves as long as it can, and reports when it has stopped (P29). */
+#include "node/member/report_facts.h"
 #include "tests/unit/node_site.h"
-#include "ctrl/near_limit_rows.h"
 
 #define SECOND_US 1000000u
 
-static bool reports_wait(struct site *s) { return site_metric(s, CTRL_METRIC_AWAITS_SPACE) == 1; }
+static bool reports_wait(struct site *s)
+{
+    struct arena arena = {0};
+    struct ctrl_report_replica replicas[REPLICAS_MAX] = {0};
+    bool waits = false;
+    report_facts(s->w.n, &arena, replicas, &(struct ctrl_report){0});
+    ARRAY_FOR_EACH(const struct ctrl_report_replica, r, replicas, REPLICAS_MAX)
+        waits |= r->awaits_space;
+    arena_release(&arena);
+    return waits;
+}
 
 static enum rgkv_err request(struct site *s, uint64_t client, struct kv_request q, const char *key)
 {

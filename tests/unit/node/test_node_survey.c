@@ -117,9 +117,9 @@ struct spare {
 
 static void report(struct outside *w, unsigned i, const struct spare *s)
 {
-    struct ctrl_report_metric rows[] = {{0, CTRL_METRIC_FORMAT, 0, FORMAT_SURVEY - s->is_old},
-                                        {0, CTRL_METRIC_UNREACHED, s->unreached, 1}};
-    struct ctrl_report r = {.node = FIRST_SPARE + i, .metrics = rows, .n_metrics = s->unreached ? 2 : 1};
+    struct ctrl_report_metric row = {0, CTRL_METRIC_UNREACHED, s->unreached, 1};
+    struct ctrl_report r = {.node = FIRST_SPARE + i, .metrics = &row, .n_metrics = s->unreached != 0};
+    r.format = FORMAT_SURVEY - s->is_old;
     snprintf(r.addr, sizeof r.addr, "10.0.0.%u:7400", i);
     ctrl_plan_report(w->n->replicas[0]->plan, &r, w->now_us);
 }

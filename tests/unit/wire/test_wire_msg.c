@@ -197,10 +197,7 @@ static void assert_refused_or_canonical(struct fixture *f, struct bytes frame)
     uint8_t *copy = exact_copy(frame);
     arena_reset(&f->got);
     if (msg_decode(bytes_of(copy, frame.len), &f->got, &m) == RGKV_OK) {
-        struct buf again = {0};
-        msg_encode(&m, &again);
-        assert_true(bytes_eq(buf_bytes(&again), frame));
-        buf_release(&again);
+        assert_true(msg_is_canonical(&m, frame));
         msg_release(&m);
     }
     free(copy);
