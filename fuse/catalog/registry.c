@@ -260,7 +260,7 @@ enum rgkv_err registry_create(struct cluster *c, const char *name, const struct 
     if (err && !registry_is_absent(err))
         return err;
     buf_clear(why);
-    bool writes = err || e.unfinished || existing == EXISTING_CHANGES;
+    bool writes = err || e.unfinished;
     if (writes && registry_check_options(c, s, why))
         return RGKV_NOT_PERMITTED;
     if (err)

@@ -42,9 +42,8 @@ MUST_USE enum rgkv_err registry_find(struct cluster *c, const char *name, struct
 static inline bool registry_is_absent(enum rgkv_err err) { return err == RGKV_NOT_FOUND || err == RGKV_NO_DATA; }
 /* What registry_create() does to an existing volume. Container engines repeat the creation for each machine and pod. */
 enum registry_existing {
-    EXISTING_STAYS,   /* Nothing is written, so the call needs neither space nor the secret. */
-    EXISTING_CHANGES, /* The volume gets the size and the privacy that the spec names. */
-    EXISTING_FAILS,   /* EXISTS, unless its creation is unfinished. */
+    EXISTING_STAYS, /* Nothing is written, so the call needs neither space nor the secret. */
+    EXISTING_FAILS, /* EXISTS, unless its creation is unfinished. */
 };
 /* Makes the volume, or adopts the directory of that name. EXISTS: the volume exists with another value of `shared` than
  * the spec demands, or a file has the name. */

@@ -96,7 +96,8 @@ _rgkvfs() {
         mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$cur")
     elif [ "${COMP_WORDS[1]}" = evict ] && [ "$COMP_CWORD" = 2 ] && [[ $cur != -* ]]; then
         # Only plain names are offered, because compgen expands its words.
-        verbs=$(timeout 1 "${COMP_WORDS[0]}" volumes 2>/dev/null | sed -n '/ owner=- /!s/^\([[:alnum:]._-]*\) owner=.*/\1/p')
+        verbs=$(timeout 1 "${COMP_WORDS[0]}" volume list --json 2>/dev/null |
+            grep -o '{"name": "[[:alnum:]._-]*", "owner": "' | cut -d '"' -f 4)
         mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$cur")
     elif [[ ${before% *} == *" -o" ]]; then
         _rgkvfs_options "$cur" "${before##* }"

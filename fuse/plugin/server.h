@@ -2,7 +2,7 @@
  * request and each chore, which may block; so a restart or an upgrade of the server disturbs no mount.
  *
  *     server.c ──▶ docker/http.c ──▶ docker/protocol.c ─┬─▶ docker/actions.c ──▶ catalog/   in the cluster
- *     the kubelet ──▶ kubernetes/flexvolume.c ──────────┴─▶ attach/ ──▶ the mount           on this machine
+ *                                                       └─▶ attach/ ──▶ the mount           on this machine
  *     server.c ──▶ docker/resume.c ──▶ docker/engine.c ──▶ docker start, podman start       after a refusal
  *     server.c ──▶ kubernetes/failover.c ──▶ kubernetes/kubectl.c                           after a death
  *

@@ -1,5 +1,4 @@
-# A Kubernetes cluster whose nodes have the CSI driver. Bash. RGKVFS_KUBERNETES is as for tests/long/plugin-kubelet.sh,
-# and also has grpcurl.
+# A Kubernetes cluster whose nodes have the CSI driver. Bash. RGKVFS_KUBERNETES is as for tests/long/csi-kubelet.sh.
 #
 #     . "$(dirname "$0")/../lib/csi-kubelet-lib.sh"    # includes engines-lib.sh and kubelet-lib.sh
 #     csi_cluster_start 1 2                     # the control plane on machine 3, and these machines as nodes

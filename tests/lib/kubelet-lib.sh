@@ -132,10 +132,6 @@ recipe() {
         fenced { block = block $0 "\n" }
         END { printf "%s", block; exit !found }' "$source"/man/*.md || { echo "no recipe has $1" >&2; return 1; }
 }
-types_recipe() {
-    local commands
-    commands=$(recipe "$2") && on "$1" bash -ec "$commands"
-}
 
 # ---- CSI ----
 

@@ -28,6 +28,11 @@ field() { python3 -c 'import json, sys; r = json.loads(sys.argv[1][:-3]); print(
 named() { printf '{"Name":"%s"%s}' "$1" "${2:+,\"ID\":\"$2\"}"; }
 with_options() { printf '{"Name":"%s","Opts":%s}' "$1" "$2"; }
 listed() { call "$1" List && field '" ".join(sorted(v["Name"] for v in r["Volumes"]))'; }
+# summary_of MACHINE VOLUME: prints whether the volume is shared, its owner, bytes and limit, and whether it is private.
+summary_of() {
+    reply=$(on "$1" "$rgkvfs" volume list --json "$2")200
+    field '" ".join(str(r["volumes"][0][key]) for key in ("shared", "owner", "bytes", "limit", "private"))'
+}
 is_mounted() { on "$1" grep -q " $volumes/$2 " /proc/self/mountinfo; }
 is_gone() { on "$1" test ! -e "$volumes/$2"; }
 

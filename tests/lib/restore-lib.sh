@@ -44,7 +44,7 @@ hidden() { find "$m" -maxdepth 1 -name '.staging-*' -printf '%f\n'; }
 # evict_all: saves waiting for the leases of a killed command.
 evict_all() {
     local name
-    for name in $("$rgkvfs" volumes "$m" | awk '/ owner=[^-]/ { print $1 }'); do
+    for name in $(awk '/ owner=[^-]/ { print $1 }' "$m/.ctrl/volumes"); do
         "$rgkvfs" evict "$name" "$m" >/dev/null 2>&1
     done
     return 0

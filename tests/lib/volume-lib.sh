@@ -19,5 +19,5 @@ exits() {
 }
 
 # field DIRECTORY KEY [MOUNT]: a value of the directory's line in the list.
-field() { "$rgkvfs" volumes "$work/${3:-a}" | sed -n "s/^$1 \(.* \)\?$2=\([^ ]*\).*/\2/p"; }
+field() { sed -n "s/^$1 \(.* \)\?$2=\([^ ]*\).*/\2/p" "$work/${3:-a}/.ctrl/volumes"; }
 field_is() { [ "$(field "$1" "$2")" = "$3" ]; }

@@ -163,7 +163,7 @@ part_renamed() {
     kubectl delete --timeout=120s pod/db-0 >/dev/null
     step "the database starts again" wait_until 180 sql "$active" "select 1"
     kubectl uncordon "kv$standby" >/dev/null
-    step "its owner has the new name" eval 'on 3 rgkvfs plugin list | grep "^pvc-db .*owner=attic "'
+    step "its owner has the new name" on 3 grep -q "^pvc-db owner=attic " /mnt/kv/.ctrl/volumes
     step "a new client commits" client_start
     uid=$(uid_of db)
     kubectl delete --timeout=120s pod/job >/dev/null

@@ -1,6 +1,8 @@
 #!/bin/bash
 # The CSI driver with the programs of Kubernetes itself, and containerd on two nodes. The script plays the sidecars.
-# RGKVFS_KUBERNETES is as for plugin-kubelet.sh, and that directory must also have grpcurl.
+#
+# RGKVFS_KUBERNETES names a directory with etcd, kube-apiserver, kube-controller-manager, kube-scheduler, kubelet,
+# kubectl and grpcurl, which Debian lacks.
 set -euo pipefail
 . "$(dirname "$0")/../lib/csi-kubelet-lib.sh"
 csi_cluster_start 1 2
@@ -146,18 +148,12 @@ step "in its first container" test "$(container_of one)" = "$container"
 remove pod/one
 step "the mount ends with its last pod" wait_until 60 is_released 1 pvc-own
 
-# ---- from FlexVolume to CSI ----
+# ---- a claim for an existing volume ----
 
-step "a node gets the FlexVolume driver" types_recipe 2 "plugin flexvolume"
-step "a claim of FlexVolume is made" types_recipe 3 "flexVolume: {"
+step "a volume is made" on 3 rgkvfs volume create db size=20G
+step "the manual gives it a claim" on 3 bash -ec "$(recipe 'volumeHandle: $name' | grep -v '^kubectl delete')"
 deployment db db postgres:17 "mountPath: /var/lib/postgresql/data" "nodeName: kv2"
 step "a database serves from it" has_new_table
-old=$(pods_of db)
-kubectl scale --replicas=0 deployment/db >/dev/null
-kubectl wait --timeout=120s --for delete "$old"
-step "the manual moves it over" types_recipe 3 'delete pvc/$name'
-kubectl scale --replicas=1 deployment/db >/dev/null
-step "the database has its rows" has_all_rows
 step "through CSI" on 2 grep -q 'kubernetes.io~csi/db/mount' /proc/1/mountinfo
 
 # ---- a dead mount, and a reboot ----

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A real control plane accepts `rgkvfs plugin manifest`, makes the sidecars' pods, and gives them few rights.
-# No kubelet runs, so no image is pulled. RGKVFS_KUBERNETES is as in plugin-kubelet.sh.
+# No kubelet runs, so no image is pulled. RGKVFS_KUBERNETES is as in csi-kubelet.sh.
 set -euo pipefail
 [ -x "${RGKVFS_KUBERNETES:-}/kube-apiserver" ] || { echo "SKIP: RGKVFS_KUBERNETES has no kube-apiserver"; exit 77; }
 . "$(dirname "$0")/../lib/machines-lib.sh"

@@ -25,8 +25,8 @@ says() {
 two_commands=$(block "$containers#" 1 | sed 's/^docker run/& --detach --name db --restart always/')
 step "the two commands start the database" on 1 bash -ec "$two_commands"
 step "it serves" has_new_table
-step "from a top-level directory with the limit" on 3 sh -c \
-    "rgkvfs plugin list | grep '^db shared=false owner=kv1 .* limit=21474836480'"
+step "from a top-level directory with the limit" on 3 \
+    grep -q "^db owner=kv1 .* limit=21474836480 " /mnt/kv/.ctrl/volumes
 step "another machine lists the volume" on 3 sh -c 'docker volume ls | grep "^rgkvfs  *db$"'
 step "its container fails with the owner's host" says "owned by a mount on kv1" on 3 bash -ec "$two_commands"
 step "it cannot remove the volume" says kv1 on 3 docker volume rm db
@@ -97,8 +97,8 @@ step "it knows that the standby has the driver" wait_until 60 on 3 sh -c \
 block "$containers#Compose and Swarm" 1 >"$work/3/root/compose.yaml"
 step "the stack is deployed" on 3 docker stack deploy -c compose.yaml shop
 step "it serves" has_new_table
-step "from the volume shop_db with the limit" on 3 sh -c \
-    "rgkvfs plugin list | grep '^shop_db shared=false owner=kv$active .* limit=21474836480'"
+step "from the volume shop_db with the limit" on 3 \
+    grep -q "^shop_db owner=kv$active .* limit=21474836480 " /mnt/kv/.ctrl/volumes
 step "the database's processes end with their mount" kill_database_mount shop_db
 step "Swarm starts it anew" has_all_rows
 

@@ -58,8 +58,8 @@ for i in 1 2; do step "client $i has found Docker" wait_until 120 has_driver $i;
 printf 'job "shop" {\n%s\n}\n' "$(block "$containers#Nomad" 1)" >"$work/3/root/shop.hcl"
 step "the job is accepted" on 3 nomad job run -detach shop.hcl
 step "the database serves" has_new_table
-step "from a top-level directory with the limit" on 3 sh -c \
-    "rgkvfs plugin list | grep '^db shared=false owner=kv$active .* limit=21474836480'"
+step "from a top-level directory with the limit" on 3 \
+    grep -q "^db owner=kv$active .* limit=21474836480 " /mnt/kv/.ctrl/volumes
 
 step "the database's processes end with their mount" kill_database_mount db
 step "Nomad starts it anew" has_all_rows

@@ -8,11 +8,9 @@
 #include "fuse/cli/command/table.h"
 #include "fuse/cli/frame/hints.h"
 #include "fuse/cli/setup/engines.h"
-#include "fuse/cli/volume/verb.h"
 #include "fuse/plugin/attach/settings.h"
 #include "fuse/plugin/attach/supervisor.h"
 #include "fuse/plugin/docker/actions.h"
-#include "fuse/plugin/kubernetes/flexvolume.h"
 #include "fuse/plugin/kubernetes/manifest.h"
 #include "fuse/plugin/server.h"
 #include "loop/config_file.h"
@@ -33,15 +31,6 @@ static enum rgkv_err enable(const struct invocation *in, struct buf *why)
     return err && err != RGKV_PENDING ? err : engines_start_csi(kubelet_dir, why);
 }
 
-static enum rgkv_err list(const struct invocation *in, struct buf *why)
-{
-    struct buf lines = {0};
-    enum rgkv_err err = action_list(&lines, why);
-    (void)fputs(buf_string(&lines), stdout);
-    buf_release(&lines);
-    return err;
-}
-
 static enum rgkv_err manifest(const struct invocation *in, struct buf *why)
 {
     struct buf yaml = {0};
@@ -57,16 +46,6 @@ static enum rgkv_err manifest(const struct invocation *in, struct buf *why)
     return err;
 }
 
-static enum rgkv_err create(const struct invocation *in, struct buf *why)
-{
-    json_t *options = verb_options(in->words + 1);
-    enum rgkv_err err = spec_check_name(in->words[0], why);
-    if (!err)
-        err = action_create(in->words[0], options, EXISTING_CHANGES, why);
-    json_decref(options);
-    return err;
-}
-
 static enum rgkv_err make_private(const struct invocation *in, struct buf *why)
 {
     struct buf lines = {0};
@@ -77,17 +56,6 @@ static enum rgkv_err make_private(const struct invocation *in, struct buf *why)
     printf("%s%s", buf_string(&lines), err ? "" : "All volumes are private.\n");
     buf_release(&lines);
     return err;
-}
-
-static enum rgkv_err remove_volume(const struct invocation *in, struct buf *why)
-{
-    enum rgkv_err err = spec_check_name(in->words[0], why);
-    return err ? err : action_remove(in->words[0], removal_right_of(in->given & ARG_FORCE), why);
-}
-
-static enum rgkv_err restore(const struct invocation *in, struct buf *why)
-{
-    return action_restore(in->words[0], in->words[1], why);
 }
 
 static enum rgkv_err supervise(const struct invocation *in, struct buf *why)
@@ -115,10 +83,6 @@ static const struct action {
 } actions[] = {
     {"enable", 0, 1, enable},
     {"manifest", 0, 0, manifest, ARG_SNAPSHOTS | ARG_DEFAULT | ARG_REGISTRY, .only_prints = true},
-    {"list", 0, 0, list},
-    {"create", 1, INT_MAX, create, ARG_IGNORED_O}, /* The engines want -o before each option. */
-    {"remove", 1, 1, remove_volume, ARG_FORCE},
-    {"restore", 1, 2, restore},
     {"private", 0, 0, make_private, ARG_ALL},
     {"supervise", 1, 1, supervise}, /* These two are for rgkvfs-volume@.service. */
     {"clear-up", 1, 1, clear_up},
@@ -189,8 +153,6 @@ int command_plugin(const struct invocation *in)
 {
     struct buf why = {0};
     const char *name = in->n_words ? in->words[0] : "";
-    if (!strcmp(name, "flexvolume"))
-        return flexvolume_call(in->n_words - 1, in->words + 1) ? COMMAND_OK : COMMAND_REFUSED;
     ARRAY_FOR_EACH(const struct action, a, actions, ARRAY_LEN(actions))
         if (!strcmp(name, a->name))
             return command_end(act(a, in->words, &why), &why);

@@ -6,7 +6,6 @@
 #include "ctrl/text/overview.h"
 #include "fuse/cli/command/files.h"
 #include "fuse/virtual/control/lock_text.h"
-#include "fuse/virtual/control/volume_text.h"
 #include "fuse/cli/command/json_layout.h"
 #include "fuse/cli/command/old_texts.h"
 
@@ -218,7 +217,7 @@ int command_status(const struct invocation *in)
     return code;
 }
 
-/* ---- locks, volumes ---- */
+/* ---- locks ---- */
 
 /* The array is the first line of the file. The notes follow it, and go to the standard error. */
 static int print_list_json(struct bytes text)
@@ -246,17 +245,13 @@ static int print_list_text(struct bytes text)
     return COMMAND_OK;
 }
 
-int command_list(const struct invocation *in)
+int command_locks(const struct invocation *in)
 {
-    char name[32];
+    const char *name = in->json ? "json/locks" : "locks";
     struct buf text = {0};
-    snprintf(name, sizeof name, "%s%s", in->json ? "json/" : "", in->name);
     int number = reply_read(in->mount, name, &text);
-    bool needs_upgrade = number == EPERM && !strcmp(in->name, "volumes");
-    int code = number == EACCES || needs_upgrade ? COMMAND_REFUSED : COMMAND_DOWN;
-    if (needs_upgrade)
-        fprintf(stderr, "rgkvfs: " VOLUMES_NEED_UPGRADE "\n");
-    else if (number)
+    int code = number == EACCES ? COMMAND_REFUSED : COMMAND_DOWN;
+    if (number)
         command_complain(in->mount, name, number);
     else
         code = (in->json ? print_list_json : print_list_text)(buf_bytes(&text));

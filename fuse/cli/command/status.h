@@ -8,7 +8,7 @@
 int command_status(const struct invocation *in);
 int command_health(const struct invocation *in);
 int command_rows(const struct invocation *in); /* nodes, shards and moves */
-int command_list(const struct invocation *in); /* locks and volumes */
+int command_locks(const struct invocation *in);
 
 /* Returns the output of `health --json`. NULL: the file cannot be read, and errno says why. */
 json_t *command_health_json(const char *mount);

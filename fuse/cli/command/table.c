@@ -314,9 +314,7 @@ const struct command commands[] = {
                    "    --default                     make its StorageClass the default one\n"
                    "    --snapshots                   add snapshots; Kubernetes needs their CRDs and controller\n"
                    "    --registry HOST[/PATH]        take the sidecars' images from this mirror\n"
-                   "  private --all                   make all volumes private\n"
-                   "  flexvolume CALL...              be the driver that the kubelet calls\n\n"
-                   "rgkvfs volume replaces the actions list, create, remove and restore, which stay for scripts.\n",
+                   "  private --all                   make all volumes private\n",
         .syntax = SYNTAX_RAW, /* Each action has its own. */
         .own_operands = true,
         .run = command_plugin,
@@ -331,19 +329,12 @@ const struct command commands[] = {
         .run = command_evict,
     },
     {
-        .name = "volumes",
-        .summary = "list the top-level directories with owner, files, bytes and limit",
-        .details = "This older form stays for scripts. rgkvfs volume list shows more. See rgkv-volumes(7).\n",
-        .syntax = ARG_JSON,
-        .run = command_list,
-    },
-    {
         .name = "locks",
         .topic = "Coordinate programs",
         .summary = "list the locks of all mounts",
         .syntax = ARG_JSON,
         .subject = SUBJECT_ALL_FILES,
-        .run = command_list,
+        .run = command_locks,
     },
     {
         .name = "lock",

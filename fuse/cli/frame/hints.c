@@ -10,6 +10,7 @@ static const struct hint {
 } hints[] = {
     {"", "add attach join-token swarm", ADD_MACHINE},
     {"", "ls list ps", "run rgkvfs volume ls, or rgkvfs machines"},
+    {"", "volumes", "run rgkvfs volume ls"},
     {"", "info", "run rgkvfs status"},
     {"", "create", "run rgkvfs volume create NAME, or rgkvfs init MOUNTPOINT for a new cluster"},
     {"", "rm destroy", "run rgkvfs volume rm NAME, or rgkvfs remove HOST for a machine"},
@@ -22,8 +23,11 @@ static const struct hint {
     {"plugin", "disable stop", "run systemctl disable --now rgkvfs-plugin rgkvfs-plugin.socket"},
     {"plugin", "install start", "run rgkvfs plugin enable"},
     {"plugin", "status inspect", "run systemctl status rgkvfs-plugin"},
-    {"plugin", "ls", "run rgkvfs volume ls"},
-    {"plugin", "rm", "run rgkvfs volume rm NAME for a volume; rgkv-plugin(7) says how to end the plug-in"},
+    {"plugin", "ls list", "run rgkvfs volume ls"},
+    {"plugin", "create", "run rgkvfs volume create NAME, or rgkvfs volume set NAME OPTION=VALUE"},
+    {"plugin", "restore", "run rgkvfs volume restore NAME"},
+    {"plugin", "flexvolume", "Kubernetes needs the CSI driver: see rgkvfs-csi(8)"},
+    {"plugin", "rm remove", "run rgkvfs volume rm NAME for a volume; rgkv-plugin(7) says how to end the plug-in"},
 };
 
 bool hints_for_unknown(const char *command, const char *word, struct buf *why)

@@ -123,7 +123,7 @@ enum rgkv_err engines_start_csi(const char *kubelet_dir, struct buf *why)
     bool is_wanted = kubelet_dir || file_exists(KUBELET_DIR, KUBELET_REGISTRY);
     if (!has_driver()) {
         if (is_wanted && !kubelet_dir)
-            puts("Kubernetes can use only FlexVolume, because " NO_DRIVER ".");
+            puts("Kubernetes cannot use volumes, because " NO_DRIVER ".");
         return kubelet_dir ? FAILURE(why, RGKV_NOT_FOUND, NO_DRIVER) : RGKV_OK;
     }
     if (!program_has_systemd()) {

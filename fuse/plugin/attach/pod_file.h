@@ -3,7 +3,7 @@
  *
  * A target's file is {"dir", "volume", "source", "namespace", "pod", "uid", "attributes", "access", "writes"}.
  * "volume" is the name of the slot, and "attributes" are those of the request. The file gets `source` just before the
- * bind. Release 0.12.0 wrote only the first five, and 0.13.0 no "writes". */
+ * bind. Release 0.13.0 wrote no "writes". */
 #ifndef RGKV_FUSE_PLUGIN_ATTACH_POD_FILE_H
 #define RGKV_FUSE_PLUGIN_ATTACH_POD_FILE_H
 

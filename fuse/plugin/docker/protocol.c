@@ -69,12 +69,12 @@ static enum rgkv_err call_capabilities(const struct request *q, json_t *reply, s
 
 static enum rgkv_err call_create(const struct request *q, json_t *reply, struct buf *why)
 {
-    return action_create(q->name, q->options, EXISTING_STAYS, why);
+    return action_create(q->name, q->options, why);
 }
 
 static enum rgkv_err call_remove(const struct request *q, json_t *reply, struct buf *why)
 {
-    return action_remove(q->name, REMOVAL_OWN, why);
+    return action_remove(q->name, why);
 }
 
 /* `podman volume ls` sends a Get for one volume after the other. Only the first waits for a silent cluster. */

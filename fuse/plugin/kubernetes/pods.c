@@ -98,12 +98,11 @@ static enum rgkv_err undo(const struct pod_bind *b, const json_t *pod, struct bu
         return FAILURE(why, RGKV_CONFLICT, "another mount covers the volume at %s: unmount it", b->target);
     if (m.is_bound && umount2(b->target, MNT_DETACH | UMOUNT_NOFOLLOW))
         return file_failure(b->target, "unmounted", why);
-    if (!b->keeps_target)
-        (void)rmdir(b->target);
+    (void)rmdir(b->target);
     if (pod) {
         release_user(json_get_string(pod, "volume"), b->target);
         (void)unlink(local_path(LOCAL_PODS_DIR, pod_file_of(b->target).name).text);
-    } else if (b->volume && spec_name_is_valid(b->volume)) {
+    } else if (spec_name_is_valid(b->volume)) {
         release_again(b->volume, b->target);
         release_again(slot_name_of(b->volume, true).text, b->target);
     }
@@ -117,7 +116,7 @@ enum rgkv_err pods_unbind(const struct pod_bind *b, struct buf *why)
     if (err)
         return err;
     json_t *pod = pod_file_read(b->target);
-    if (!pod || !b->volume || is_of(pod, b->volume))
+    if (!pod || is_of(pod, b->volume))
         err = undo(b, pod, why);
     json_decref(pod);
     close(lock);

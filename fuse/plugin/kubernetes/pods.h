@@ -1,4 +1,4 @@
-/* Gives volumes to pods, for FlexVolume and CSI. A pod gets a bind mount of the volume's mount, which it shares with
+/* Gives volumes to pods, for the CSI driver. A pod gets a bind mount of the volume's mount, which it shares with
  * the other users on its machine. The bind's directory is its *target*.
  *
  * Each target has a file in LOCAL_PODS_DIR from before the attach until after the release, so the next call finds what
@@ -23,8 +23,7 @@ struct pod_bind {
     enum pod_access access;
     /* The request's mode, if its claim decides who writes (writer.h). CLAIM_MODE_NONE: `attributes` alone decide. */
     enum claim_mode mode;
-    int connection;    /* As in struct attach_user. */
-    bool keeps_target; /* The directory is the kubelet's, which removes it. */
+    int connection; /* As in struct attach_user. */
 };
 
 /* Attaches the volume, makes the target, and binds. A failure undoes that, and a repetition changes nothing.
@@ -38,7 +37,7 @@ struct pod_bind {
  *
  * The other errors are those of attach_volume(). */
 MUST_USE enum rgkv_err pods_bind(const struct pod_bind *b, struct buf *why);
-/* Undoes pods_bind(), and needs no cluster. It reads `target`, `keeps_target` and `volume`, which is NULL for any.
+/* Undoes pods_bind(), and needs no cluster. It reads only `target` and `volume`.
  * An unknown target is no error. INVALID, BUSY, IO. CONFLICT: a foreign mount covers the bind. */
 MUST_USE enum rgkv_err pods_unbind(const struct pod_bind *b, struct buf *why);
 bool pods_is_bound(const char *target, const char *volume);

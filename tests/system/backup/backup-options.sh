@@ -12,7 +12,12 @@ succeeds() { volume "$@" || { cat "$work/out"; return 1; }; }
 refuses() { ! volume "${@:2}" && grep -q "$1" "$work/out" || { cat "$work/out"; return 1; }; }
 limit_of() { getfattr --absolute-names --only-values -n user.rgkv.max "$kv/$1" 2>/dev/null; }
 describe() {
-    rgkvfs plugin list | sed 's/ kept_until=.*//'
+    local name
+    for name in adopted db open over replaced shared; do
+        rgkvfs volume list --json $name $kv | grep -oE '"(name|owner|bytes|limit|private|volume|shared)": [^,]*' |
+            head -n 7 | xargs
+    done
+    rgkvfs volume list --json $kv | grep -oE '"directory": "[^"]*"'
     echo "plain $(limit_of plain)"
     getfattr --absolute-names -n user.rgkv.snapshots $kv/{db,open} 2>/dev/null
 }
@@ -65,7 +70,7 @@ succeeds remove gone
 # As in a cluster that has run for long.
 sed -i -E 's/("delete_logged_s": )[0-9]+/\1999999999/' $kv/.volumes/.removed-gone-*
 describe >"$work/original"
-check "the description has a limit and a mark" grep -q '^db .* limit=20971520 private=true' "$work/original"
+check "the description has a limit and a mark" grep -q '^name: db .* limit: 20971520 private: true' "$work/original"
 
 # ---- a machine shares a volume during the backup ----
 

@@ -10,8 +10,8 @@ RGKV_FAULT_DELAY_MS=300 RGKV_FAULT_CALLS=s RGKV_FAULT_TIMES=0 RGKV_FAULT_PATH=.w
 mount_start a || exit 1
 m=$work/a
 
-check_same "it lists the volumes" "$("$rgkvfs" volumes --json "$m" 2>&1)" "[]"
-check "its locks hold across machines" no_match 'local:' "$m/.ctrl/locks"
+check_same "it lists the volumes" "$(cat "$m/.ctrl/json/volumes" 2>&1)" "[]"
+check "it lists the locks" "$rgkvfs" locks "$m"
 check "it lists the snapshots" "$rgkvfs" snapshots "$m"
 check "it lists the machines" cat "$m/.ctrl/machines"
 done_testing

@@ -52,7 +52,7 @@ start_all() {
     start "$1-json" 2 '\[' nodes --json "$m"
     start "$1-settled-json" 2 '"settled": *false' settled --json "$m"
     for name in status check health; do start "$1-$name" "1|2" "down|degraded" "$name" "$m"; done
-    for name in locks volumes; do start "$1-$name" 2 "incomplete" "$name" "$m"; done
+    start "$1-locks" 2 "incomplete" locks "$m"
     start "$1-remove" 2 "$outcome" remove 127.0.0.1:1 "$m"
     start "$1-replace" 2 "$outcome" replace 127.0.0.1:1 127.0.0.1:2 "$m"
     start "$1-invite" 2 "$outcome" invite web admin "$m"

@@ -78,9 +78,12 @@ spellings() {
 64|COMMAND must follow|backup kv --
 64|-- must stand|backup kv restic
 1|root|plugin -o ro host:1 -o nosuid
-1|root|plugin create db -o size=1G -o
-1|root|plugin remove db --force
-3|did you mean --force?|plugin remove --forc db
+3|run rgkvfs volume create NAME|plugin create db -o size=1G
+3|run rgkvfs volume rm NAME|plugin remove db
+3|run rgkvfs volume restore NAME|plugin restore db
+3|run rgkvfs volume ls|plugin list
+3|needs the CSI driver|plugin flexvolume init
+3|did you mean --force?|volume remove --forc db
 3|no option --al|plugin private --al
 3|systemctl disable --now rgkvfs-plugin|plugin disable
 3|systemctl status rgkvfs-plugin|plugin status
@@ -92,6 +95,7 @@ spellings() {
 3|rgkvfs connect - MOUNTPOINT|swarm join kv1
 3|run rgkvfs verify|scrub
 3|run rgkvfs volume ls|list
+3|run rgkvfs volume ls|volumes
 3|run rgkvfs volume mount NAME|mount db /mnt/db
 3|run rgkvfs volume rm NAME|volume destroy db
 3|run rgkvfs umount|volume unmount db

@@ -54,7 +54,9 @@ says 0 "shop/data" 1 volume list
 for words in "snapshot shop/data@x" "remove shop/data"; do
     says 3 "for a claim, write the NAME" 1 volume $words
 done
-says 1 "belongs to a claim" 1 plugin remove db # A prune by Docker or Podman runs the same code.
+plugin_start 1
+check "a prune by Docker or Podman spares it" refuses "belongs to a claim" 1 Remove "$(named db)"
+plugin_stop 1
 create INVALID_ARGUMENT block 8 "volume_capabilities { block {} access_mode { mode: SINGLE_NODE_WRITER } }"
 create INVALID_ARGUMENT typo 8 "$once $(parameter kep 0)"
 replies_with "knows keep"

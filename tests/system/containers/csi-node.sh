@@ -129,7 +129,7 @@ check "by its name" said "mountOptions cannot have prefix"
 for name in missing ../db db,ro; do check "$name is no volume" publish NOT_FOUND 1 $name b; done
 check_same "and none is made" "$(listed 1)" "db far solo web"
 succeeds 1 Create "$(with_options old '{}')"
-run 1 plugin remove old
+run 1 volume remove old
 check "nor is a removed one" publish NOT_FOUND 1 old b
 check "which can be restored" said "rgkvfs volume restore old"
 for name in db solo; do
@@ -213,10 +213,15 @@ for pair in name=db-0 namespace=shop uid=uid-1; do
     pod+=" volume_context { key: 'csi.storage.k8s.io/pod.${pair%=*}' value: '${pair#*=}' }"
 done
 publish OK 1 web d $many "$pod"
+namespace_start 1 service true
+namespace_start 1 pod "mkdir -p /mnt/data; mount --bind $pods/d /mnt/data"
 check "no pod is deleted so far" test ! -e "$work/k3s.log"
 kill -KILL "$(mount_of 1 web)"
-check "the pod of a dead mount is deleted by its UID" \
+check "the containers of a dead mount end" wait_until 30 has_ended pod
+check "their pod is deleted by its UID" \
     wait_until 30 grep -q 'delete --raw /api/v1/namespaces/shop/pods/db-0 .*"uid": "uid-1"' "$work/k3s.log"
+check_fails "a service with a copy of the pod's mount lives" has_ended service
+container_kill service
 check "a repetition does not hide that" publish UNAVAILABLE 1 web d $many "$pod"
 check "the next pod gets a new mount" publish OK 1 web w $many
 check "the old one goes" unpublish OK 1 web d
@@ -254,11 +259,4 @@ node=$(processes 1 rgkvd)
 kill -STOP "$node"
 check "a repetition needs no cluster" publish OK 1 db a
 kill -CONT "$node"
-
-# ---- the file of a FlexVolume pod, as release 0.12.0 wrote it ----
-
-on 1 sh -c "sed -i -E 's/, \"uid\".*/}/' /run/rgkvfs-plugin/pods/*"
-check "the file is the old one" on 1 sh -c 'grep -q "\"pod\": \"\"}" /run/rgkvfs-plugin/pods/*'
-check "its bind is unmounted" run 1 plugin flexvolume unmount $pods/a
-check "and its volume released" wait_until 20 is_gone 1 db
 done_testing

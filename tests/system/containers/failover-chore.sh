@@ -24,7 +24,7 @@ get/two) echo "{\"spec\": {\"renewTime\": \"\$EPOCHREALTIME\"}}" ;;
 get/*) cat \$name ;;
 replace/two) tee two <replace.body ;;
 create/events) echo 'Error from server (AlreadyExists): it is there' >&2; status=1 ;;
-delete/db-0) "$rgkvfs" plugin list >owners; echo '{"items": []}' >pods ;;
+delete/db-0) "$rgkvfs" volume list --json db >owners; echo '{"items": []}' >pods ;;
 esac
 echo "\$verb \$7" >>requests
 exit \${status:-0}
@@ -67,7 +67,7 @@ fi
 check "the pod of the dead machine is deleted" wait_until 60 grep -qs '^delete' "$api/requests"
 check_same "after the taint and the Event" "$(grep -v '^get' "$api/requests" | xargs)" \
     "replace /api/v1/nodes/two create /api/v1/namespaces/shop/events delete /api/v1/namespaces/shop/pods/db-0"
-check "when its volume has no owner" grep -q '^db shared=false owner=- ' "$api/owners"
+check "when its volume has no owner" grep -q '"name": "db", "owner": null' "$api/owners"
 check "at once, and by its UID" grep -q '"preconditions": {"uid": "u1"}, "gracePeriodSeconds": 0' "$api/delete.body"
 check "the Event names the machine and the volume, and has a time" \
     grep -q 'machine kv2 .* volume db,.*"lastTimestamp": "2[-0-9]*T[:0-9]*Z"' "$api/create.body"

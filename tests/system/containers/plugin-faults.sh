@@ -112,8 +112,8 @@ container_kill second
 container_kill second-web
 check "a silent machine still counts as a user" refuses "in use on kv2" 1 Remove "$(named web)"
 plugin_start 2
-check "until it is back" wait_until 30 run 1 plugin remove web
-check "a dead owner does not stand in the way" wait_until 30 run 1 plugin remove db
+check "until it is back" wait_until 30 run 1 volume remove web
+check "a dead owner does not stand in the way" wait_until 30 run 1 volume remove db
 
 # ---- a supervisor is stopped, as at a shutdown ----
 
@@ -136,51 +136,6 @@ kill -KILL "${processes[@]}"
 check "the mounts end after it" wait_until 20 eval '! supervisor_of 1 db && ! supervisor_of 1 more'
 check_same "only its first process got SIGTERM, and only once" "$(get 1 db/signals)" first
 check_same "and has stored everything" "$(get 1 db/log)" goodbye
-
-# ---- the kubelet's calls ----
-
-pods=/var/lib/kubelet/pods
-flex() { reply=$(on "$1" "$rgkvfs" plugin flexvolume "${@:2}" 2>&1)000; }
-claim() {
-    printf '{"kubernetes.io/fsType":"","kubernetes.io/readwrite":"%s","kubernetes.io/pvOrVolumeName":"%s",' "$3" "$2"
-    printf '"kubernetes.io/pod.name":"%s","kubernetes.io/pod.namespace":"shop","size":"1Gi"}' "$1"
-}
-pod_dir() { echo "$pods/$1/volumes/rgkvfs~volume/claim"; }
-flex 1 init
-check_same "the driver has no attach step" "$(field 'r["status"], r["capabilities"]["attach"]')" "('Success', False)"
-flex 1 getvolumename {}
-check_same "and no other calls" "$(field 'r["status"]')" "Not supported"
-flex 1 mount "$(pod_dir a)" "$(claim a ../x rw)"
-check_same "a wrong name fails" "$(field 'r["status"]')" Failure
-flex 1 mount "$(pod_dir a)" "$(claim a claim rw)"
-check_same "a claim is mounted" "$(field 'r["status"]')" Success
-says 0 "claim shared=false owner=kv1 bytes=0 limit=1073741824" 2 plugin list
-check "its limit is raised" run 1 plugin create claim size=2G
-flex 1 mount "$(pod_dir b)" "$(claim b claim ro)"
-succeeds 2 Create "$(with_options claim '{"size":"1G"}')"
-says 0 "claim shared=false owner=kv1 bytes=0 limit=2147483648" 2 plugin list
-check_errno EROFS "a read-only one cannot be written" on 1 touch "$(pod_dir b)/file"
-flex 1 unmount "$(pod_dir b)"
-
-mkdir "$work/bin"
-printf '#!/bin/sh\necho "$@" >>%s/k3s.log\n' "$work" >"$work/bin/k3s"
-chmod +x "$work/bin/k3s"
-plugin_stop 1
-PATH=$work/bin:$PATH plugin_start 1
-namespace_start 1 service true
-namespace_start 1 pod "mkdir -p /mnt/data; mount --bind $(pod_dir a) /mnt/data"
-check "the other pod keeps the volume" inside pod 'echo hello >file; sync file'
-check "no pod is deleted so far" test ! -e "$work/k3s.log"
-kill -KILL "$(mount_of 1 claim)"
-check "the containers of a dead claim end" wait_until 30 has_ended pod
-check "their pod is deleted" wait_until 30 grep -q -- 'delete --raw /api/v1/namespaces/shop/pods/a ' "$work/k3s.log"
-check_fails "a service with a copy of the pod's mount lives" has_ended service
-flex 1 unmount "$(pod_dir a)"
-check "the kubelet can remove the directory" on 1 rmdir "$(pod_dir a)"
-flex 2 mount "$(pod_dir c)" "$(claim c claim rw)"
-check_same "the next pod has the files" "$(on 2 cat "$(pod_dir c)/file")" hello
-flex 2 unmount "$(pod_dir c)"
-check "the mount ends with the last pod" wait_until 20 is_gone 2 claim
 
 # ---- an engine that copies an image's files by their paths, and holds none open ----
 

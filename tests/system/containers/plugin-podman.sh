@@ -16,7 +16,7 @@ follows_recipe() {
 step "the recipe starts the database" follows_recipe 1
 step "it serves" has_new_table
 step "its files are a top-level directory" wait_until 20 on 3 test -s /mnt/kv/db/PG_VERSION
-step "with the limit" on 3 sh -c 'rgkvfs volumes | grep "^db owner=kv1 .* limit=21474836480 " >/dev/null'
+step "with the limit" on 3 grep -q "^db owner=kv1 .* limit=21474836480 " /mnt/kv/.ctrl/volumes
 step "the recipe starts a standby" follows_recipe 2
 for unit in rgkvd rgkvfs@mnt-kv rgkvfs-volume@db; do
     step "$unit is the last for the out-of-memory killer" unit_has 1 $unit OOMScoreAdjust -999

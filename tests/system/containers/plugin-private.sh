@@ -28,7 +28,7 @@ check "a volume is made" succeeds 1 Create "$(with_options app '{"uid":"1000"}')
 for name in open old; do succeeds 1 Create "$(with_options $name '{"private":"false"}')"; done
 succeeds 1 Create "$(with_options adopted {})"
 for name in app open old adopted; do put 1 $name/config password; done
-says 0 "app shared=false owner=- bytes=9 limit=- private=true" 1 plugin list
+check_same "it is listed as private" "$(summary_of 1 app)" "False None 9 None True"
 root "mkdir $kv/.snapshots/first"
 
 # ---- lookups ----
@@ -97,7 +97,7 @@ succeeds 1 Remove "$(named app)"
 root "mkdir $kv/.snapshots/second"
 removed=$(root "cd $kv; echo .removed-app-*")
 for path in "$removed" ".snapshots/second/$removed" .snapshots/first/app; do is_closed "$kv/$path"; done
-check "the volume is restored" run 1 plugin restore app back
+check "the volume is restored" run 1 volume restore app back
 is_closed $kv/back
 root "cp -a $kv/.snapshots/first/app $kv/copy; mv $kv/back $kv/own/"
 root "tar -C $kv --xattrs-include='*' -xf /mnt/backup.tar"
@@ -126,7 +126,7 @@ for path in kernel/open 60/.snapshots/first/open; do
 done
 succeeds 1 Create "$(with_options open '{"private":"false"}')"
 is_closed $kv/open
-check "one command opens a volume" run 1 plugin create open private=false
+check "one command opens a volume" run 1 volume set open private=false
 is_open $kv/open
 container_stop running
 done_testing

@@ -22,7 +22,7 @@ check_fails "also if its mode is opened" on 1 setpriv --reuid 7 curl -sf --unix-
 check "an unknown call is not found" test "$(post 1 VolumeDriver.Resize {} | tail -n 1)" = 404
 check "a large request is refused" test "$(post 1 VolumeDriver.Get "$(printf %70000s "")" | tail -n 1)" = 413
 says 1 "runs already" 1 plugin
-says 3 "did you mean restore?" 1 plugin retsore
+says 3 "did you mean enable?" 1 plugin enbale
 
 # ---- names and options are text ----
 
@@ -89,11 +89,11 @@ post 2 VolumeDriver.Mount "$(named db late)" >"$work/waiter" &
 must wait_until 20 mount_of 2 db
 kill -STOP "$(mount_of 2 db)"
 container_stop one
-check "a volume is removed while a standby waits for it" wait_until 20 run 1 plugin remove db
+check "a volume is removed while a standby waits for it" wait_until 20 run 1 volume remove db
 kill -CONT "$(mount_of 2 db)"
 wait $!
 check "the standby fails" grep -q "no such directory" "$work/waiter"
-check "and makes no empty one in its place" run 1 plugin restore db
+check "and makes no empty one in its place" run 1 volume restore db
 
 # ---- shared volumes ----
 
@@ -109,10 +109,10 @@ check "it cannot be removed while another machine uses it" refuses "in use on kv
 container_stop web2
 check "an engine cannot afterwards either" refuses "may still need the volume web" 1 Remove "$(named web)"
 check "but a command can" run 1 volume remove web
-check "a shared volume is restored" run 2 plugin restore web
+check "a shared volume is restored" run 2 volume restore web
 check "a restored volume is still shared" eval 'container_start 1 web web1 && container_start 2 web web2'
 container_stop web1
-check "--force ignores its users" run 1 plugin remove --force web
+check "--force ignores its users" run 1 volume remove --force web
 succeeds 1 Create "$(with_options web '{"shared":"true"}')"
 check "a further container gets the new volume of that name" \
     eval 'container_start 2 web new && inside new "! test -e log"'
@@ -135,15 +135,18 @@ check "Create adopts it" succeeds 1 Create "$(with_options photos '{"shared":""}
 check "Get says so" eval 'succeeds 1 Get "$(named photos)" && [[ $reply == *"existed before the volume"* ]]'
 check "with its files" eval 'container_start 2 photos viewer && inside viewer "test -s 1.jpg" && container_stop viewer'
 check "and it is still not removed" refuses "did not make" 1 Remove "$(named photos)"
-says 1 "did not make" 1 plugin remove --force photos
+says 1 "did not make" 1 volume remove --force photos
 succeeds 1 Create "$(with_options replaced {})"
 on 1 sh -c 'rmdir /mnt/kv/replaced && mkdir /mnt/kv/replaced'
 check "nor is one that has replaced the plug-in's" refuses "did not make" 1 Remove "$(named replaced)"
 put 1 .volumes/replaced '{"adopted": false}'
 check "a creation that has ended half-way is completed" succeeds 1 Create "$(with_options replaced '{"size":"1M"}')"
-says 0 "replaced shared=false owner=- bytes=0 limit=1048576" 1 plugin list
+check_same "with its limit" "$(summary_of 1 replaced)" "False None 0 1048576 False"
+must run 1 volume set replaced size=2M
+succeeds 2 Create "$(with_options replaced '{"size":"1M"}')"
+check_same "a repeated Create does not lower a raised limit" "$(summary_of 1 replaced)" "False None 0 2097152 False"
 put 1 .volumes/replaced garbage
-says 0 "photos shared=true" 1 plugin list
+says 0 photos 1 volume list
 check "a damaged record is named" printed ".volumes/replaced is damaged"
 on 1 rm -r /mnt/kv/replaced /mnt/kv/.volumes/replaced
 check "a file is no volume" refuses "no directory" 1 Create "$(with_options note {})"
@@ -166,20 +169,21 @@ check "no engine removes a volume that it has not created" is_spared 1 by-hand
 check "the only machine of a volume removes it" succeeds 1 Remove "$(named own)"
 for name in moved by-hand db; do check "the command removes $name" run 2 volume remove $name; done
 check_same "for all machines" "$(listed 1)" photos
-says 0 "was=db kept_until=$(date -u -d '7 days' +%Y-%m)" 1 plugin list
+says 0 "$(date -u -d '7 days' +%Y-%m)" 1 volume list
+check "a removed volume is listed" printed .removed-db-
 check "the name is free" succeeds 1 Create "$(with_options db {})"
 check "for an empty volume" prints_nothing on 1 ls -A /mnt/kv/db
-says 1 "add a new name" 1 plugin restore db
-says 3 "no name for a volume" 1 plugin restore db ../db
+says 1 "add a new name" 1 volume restore db
+says 3 "no name for a volume" 1 volume restore db ../db
 for odd in '[]' 7 '{"name": [], "volume": 1, "delete_logged_s": "x"}'; do put 1 ".volumes/.removed-${#odd}" "$odd"; done
 on 1 mkdir /mnt/kv/.volumes/{.removed-,}folder /mnt/kv/folder "/mnt/kv/.volumes/.removed-$(printf '\377%.0s' {1..200})"
-says 0 "was=db" 1 plugin list
+says 0 .removed-db- 1 volume list
 check "a record that is no object is named" printed ".volumes/.removed-2 is damaged"
 on 1 rmdir /mnt/kv/folder
-check "it is restored under another name" run 1 plugin restore db old
+check "it is restored under another name" run 1 volume restore db old
 check_same "one command restores the files" "$(get 1 old/file | xargs)" "hello last"
-says 0 "old shared=false owner=- bytes=11 limit=2097152" 2 plugin list
-says 1 "not among the removed" 1 plugin restore old
+check_same "with its limit" "$(summary_of 2 old)" "False None 11 2097152 True"
+says 1 "not among the removed" 1 volume restore old
 
 # The test edits the two deadlines in a record, since it cannot wait for seven days.
 expire() { on 1 sh -c "sed -i -E 's/(\"$2\": )[0-9]+/\\10/' /mnt/kv/.volumes/.removed-$1-*"; }
@@ -225,7 +229,7 @@ on 1 sh -c 'echo picture >/mnt/kv/elsewhere/2.jpg'
 succeeds 1 Remove "$(named elsewhere)"
 expire elsewhere expires_s
 expire elsewhere delete_logged_s
-says 1 "not among the removed" 1 plugin restore elsewhere
+says 1 "not among the removed" 1 volume restore elsewhere
 must succeeds 1 Create "$(with_options cramped '{"shared":"true"}')"
 dictate_free 20 "$(data_of 1)"
 check "the cluster is full" wait_until 60 eval '! put 1 probe more'

@@ -10,11 +10,11 @@ nodes_start 2 1
 serves_http 1
 mount_start a allow_other || exit 1
 m=$work/a
-check_same "a cluster without groups has no directories" "$("$rgkvfs" volumes --json "$m" 2>&1)" "[]"
+check_same "a cluster without groups has no directories" "$(cat "$m/.ctrl/json/volumes" 2>&1)" "[]"
 join_group 101 1 && join_group 102 2 || exit 1
 
 holds() { python3 -c 'import json, sys; j = json.load(sys.stdin); sys.exit(not eval(sys.argv[1]))' "($1)"; }
-list_holds() { "$rgkvfs" volumes --json "$m" | holds "$1"; }
+list_holds() { head -n 1 "$m/.ctrl/json/volumes" | holds "$1"; }
 page_holds() { get 1 /volumes.json | holds "$1"; }
 attribute() { getfattr --absolute-names --only-values -n "user.rgkv.$1" "$m/$2"; }
 put_into_group() { echo "$(attribute shard "$1") $2" >"$m/.ctrl/move" && settled a; }
@@ -30,7 +30,7 @@ started=$(date -u +%FT%TZ)
 volume_on bravo db db
 echo 123456789 >"$work/db/f" && sync "$work/db"
 check_same "the list has each top-level directory, and no file" \
-    "$("$rgkvfs" volumes "$m" | sed 's/since=[0-9][-0-9T:]*Z/since=TIME/; s/silent_s=[0-9] /silent_s=N /')" \
+    "$(sed 's/since=[0-9][-0-9T:]*Z/since=TIME/; s/silent_s=[0-9] /silent_s=N /' "$m/.ctrl/volumes")" \
     "db owner=bravo since=TIME files=1 bytes=10 limit=- silent_s=N counting=0
 photos owner=- since=- files=2 bytes=5000 limit=1048576 silent_s=- counting=0
 renamed owner=- since=- files=1 bytes=4 limit=- silent_s=- counting=0"
@@ -40,8 +40,9 @@ check "the JSON has the same" list_holds '[(v["name"], v["owner"], v["files"], v
 check "and the time" list_holds "[v['since'] for v in j] == ['$(field db since)', None, None]"
 check "the control files of a volume can be listed" grep -qx volumes <(ls "$work/db/.ctrl")
 check_same "the owner's mount has the list, too" "$(field photos bytes db)" 5000
-check "other users may not read it" exits 1 "with sudo" \
-    setpriv --reuid 4242 --regid 4242 --clear-groups /proc/self/fd/3 volumes "$m" 3<"$rgkvfs"
+check_errno EACCES "other users may not read it" setpriv --reuid 4242 --regid 4242 --clear-groups cat "$m/.ctrl/volumes"
+check "nor the list of locks" exits 1 "with sudo" \
+    setpriv --reuid 4242 --regid 4242 --clear-groups /proc/self/fd/3 locks "$m" 3<"$rgkvfs"
 
 check "the page's node lists on demand" wait_until 20 page_holds \
     'j["complete"] and [(v["name"], v["owner"]) for v in j["volumes"]][:2] == [("db", "bravo"), ("photos", None)]'
@@ -50,8 +51,7 @@ check "it shows no deeper name" prints_no private- get 1 /volumes.json
 echo "guest write photos/private-album" >"$m/.ctrl/invite" && (umask 077 && cat "$m/.ctrl/invite" >"$work/guest.key")
 mount_start guest "key=$work/guest.key" || exit 1
 check_errno EPERM "a credential for one directory gets no list of damaged files" cat "$work/guest/.ctrl/damaged"
-check_same "a credential sees only its own top-level directory" "$("$rgkvfs" volumes "$work/guest" | cut -d ' ' -f 1)" \
-    photos
+check_same "a credential sees only its own top-level directory" "$(cut -d ' ' -f 1 "$work/guest/.ctrl/volumes")" photos
 check_fails "and evicts nobody" "$rgkvfs" evict db "$work/guest"
 
 odd=$'#odd \e[2J\n"\xff;'
@@ -63,7 +63,7 @@ mount_stop odd
 rmdir "$m/$odd"
 
 python3 -c 'import os, sys; [os.mkdir(f"{sys.argv[1]}/{i:04}" + "x" * 250) for i in range(1100)]' "$m"
-check_same "a long list is whole" "$("$rgkvfs" volumes "$m" | cut -d ' ' -f 1 | uniq | wc -l)" 1103
+check_same "a long list is whole" "$(cut -d ' ' -f 1 "$m/.ctrl/volumes" | uniq | wc -l)" 1103
 check "the page keeps the volumes of a long list" wait_until 30 page_holds \
     'j["omitted"] == 102 and len(j["volumes"]) == 1001 and j["volumes"][-1]["owner"] == "bravo"'
 rmdir "$m"/*xxx
@@ -72,8 +72,7 @@ put_into_group db 101
 put_into_group photos 102
 check_same "the owner has moved with its shard" "$(field db owner)" bravo
 node_stop 2
-check "a silent group makes the list incomplete" exits 2 "# incomplete: group 102 does not answer" \
-    "$rgkvfs" volumes "$m"
+check "a silent group makes the list incomplete" grep -qx "# incomplete: group 102 does not answer" "$m/.ctrl/volumes"
 check "the JSON has the rest" list_holds '"db" in [v["name"] for v in j] and "photos" not in [v["name"] for v in j]'
 node_continue 2
 

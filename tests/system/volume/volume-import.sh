@@ -200,10 +200,10 @@ check "the kills have covered the steps" test "$step" -gt 15 -a "$step" -lt 200
 figure kills "$step"
 mv "$m"/.volumes/aside/.staging-* "$m/.volumes"
 for ((i = step - 6; i < step; i++)); do check "the command works again after a kill" import small "k$i"; done
-no_live_owner() { prints_no 'silent_s=[0-8] ' "$rgkvfs" volumes "$m"; }
+no_live_owner() { prints_no 'silent_s=[0-8] ' cat "$m/.ctrl/volumes"; }
 check "the owners' leases end" wait_until 30 no_live_owner
 check "an import works beside leftovers" import small beside
-check "it erases those whose owner has died" prints_no '^.staging-.* silent_s=9' "$rgkvfs" volumes "$m"
+check "it erases those whose owner has died" prints_no '^.staging-.* silent_s=9' cat "$m/.ctrl/volumes"
 check "and spares those that may be about to get one" test -n "$(hidden)"
 let_a_minute_pass
 check "the next import works" import small next

@@ -56,7 +56,7 @@ container_stop one
 
 check "an unfinished volume is renamed" run 1 volume rename db old
 check "and is still unfinished" is_marked old
-check "it is removed" run 1 plugin remove old
+check "it is removed" run 1 volume remove old
 check "which ends the warning" wait_until 30 eval '! status_has rollback'
 # The test edits the two deadlines in the record, since it cannot wait for seven days.
 on 1 sh -c "sed -i -E 's/(\"(expires_s|delete_logged_s)\": )[0-9]+/\\10/g' /mnt/kv/.volumes/.removed-old-*"
