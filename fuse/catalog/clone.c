@@ -131,8 +131,8 @@ enum rgkv_err clone_make(struct cluster *c, const char *volume, const char *snap
                          struct walk_observer observer, struct buf *why)
 {
     struct clone k = {.c = c, .observer = observer, .volume = volume};
-    enum rgkv_err err = cluster_check_format(c, FORMAT_ROLLBACK, "clones", why);
-    if (err || (err = clone_purge(c, why)) || (err = find_source(&k, snapshot, why)) || (err = read_options(&k, why)))
+    enum rgkv_err err = clone_purge(c, why);
+    if (err || (err = find_source(&k, snapshot, why)) || (err = read_options(&k, why)))
         return err;
     buf_clear(why);
     if (registry_check_options(c, &k.spec, why)) {
@@ -162,7 +162,7 @@ enum rgkv_err clone_purge(struct cluster *c, struct buf *why)
 {
     json_t *snapshots = NULL;
     enum rgkv_err err = staging_purge(c, why);
-    if (!err && c->view.format >= FORMAT_ROLLBACK)
+    if (!err)
         err = snapshots_list_temporary(c, &snapshots, why);
     for (size_t i = 0; i < json_array_size(snapshots); i++) {
         drop_if_left(c, json_array_get(snapshots, i), why);

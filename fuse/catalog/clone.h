@@ -11,7 +11,7 @@
 MUST_USE enum rgkv_err clone_make(struct cluster *c, const char *volume, const char *snapshot, const char *name,
                                   struct walk_observer observer, struct buf *why);
 /* Like clone_make(), but the options come from `s`, not from the source. It copies `snapshot`, or else `volume` as
- * it is now. The cluster must have FORMAT_ROLLBACK. ABORTED: another command is making that volume. */
+ * it is now. ABORTED: another command is making that volume. */
 MUST_USE enum rgkv_err clone_make_as(struct cluster *c, const char *volume, const struct volume_snapshot *snapshot,
                                      const char *name, const struct spec *s, struct buf *why);
 /* Does staging_purge(), and drops the temporary snapshots that killed commands have left. */

@@ -272,9 +272,7 @@ static enum rgkv_err prepare(struct run *r, struct buf *why)
 {
     if (geteuid())
         return FAILURE(why, RGKV_NOT_PERMITTED, "only root can keep the owners of files: run the import with sudo");
-    enum rgkv_err err = cluster_check_format(r->c, FORMAT_RESERVES, "imports", why); /* For the private flag. */
-    if (!err)
-        err = find_source(r, why);
+    enum rgkv_err err = find_source(r, why);
     if (!err)
         err = check_source_whole(r, why);
     if (!err)

@@ -1,6 +1,5 @@
 #include "fuse/catalog/manage.h"
 
-#include "base/format.h"
 #include "fuse/catalog/placing.h"
 #include "fuse/catalog/shares.h"
 #include "fuse/catalog/staging.h"
@@ -41,7 +40,7 @@ enum rgkv_err manage_create(struct cluster *c, const char *name, const struct sp
                             struct buf *why)
 {
     struct top_dir unused;
-    enum rgkv_err err = c->view.format >= FORMAT_ROLLBACK ? registry_stat(c, name, &unused, why) : RGKV_OK;
+    enum rgkv_err err = registry_stat(c, name, &unused, why);
     if (err == RGKV_NOT_FOUND && !(err = create_in_empty_shard(c, name, s, why)))
         return RGKV_OK;
     return err == RGKV_UNREACHABLE ? err : registry_create(c, name, s, existing, why);

@@ -31,7 +31,7 @@ static enum rgkv_err candidates_init(struct candidates *s, struct cluster *c, co
                                           .uses = s->uses,
                                           .home = kv_key_shard(bytes_str(name), c->view.nshards),
                                           .size = size};
-    if (c->view.n_groups < 2 || c->view.format < FORMAT_GROWTH)
+    if (c->view.n_groups < 2)
         return RGKV_OK;
     enum rgkv_err err = placing_read_disks(c, why);
     if (!err)
@@ -146,9 +146,7 @@ static void make_in_shard(struct cluster *c, const char *name, uint32_t shard, c
     uint64_t random;
     arc4random_buf(&random, sizeof random);
     shard_hidden_name(MKDIR_PREFIX, random, shard, c->view.nshards, hidden);
-    enum rgkv_err err = dir->is_private ? private_prepare(c, hidden, why) : RGKV_OK;
-    if (!err)
-        err = store_change(c, volume_directory_request(dir, bytes_str(hidden), &room), why);
+    enum rgkv_err err = store_change(c, volume_directory_request(dir, bytes_str(hidden), &room), why);
     if (!err && rename_directory(c, hidden, name, why))
         (void)!store_change(c, (struct kv_request){.op = KV_RMDIR, .key = bytes_str(hidden)}, why);
     buf_release(&room);

@@ -26,22 +26,8 @@ enum rgkv_err private_get(struct cluster *c, const char *name, bool *ret_private
 
 enum rgkv_err private_set(struct cluster *c, const char *name, bool is_private, struct buf *why)
 {
-    if (c->view.format < FORMAT_RESERVES)
-        return is_private ? cluster_check_format(c, FORMAT_RESERVES, "private volumes", why) : RGKV_OK;
     enum rgkv_err err = store_change(c, request_for(is_private ? KV_XATTR_SET : KV_XATTR_REMOVE, name, 0), why);
     return cluster_forgive(err, err == RGKV_NO_DATA, why);
-}
-
-/* A group upgrades its format a moment after the cluster. This request waits for that upgrade, and changes nothing. */
-enum rgkv_err private_prepare(struct cluster *c, const char *name, struct buf *why)
-{
-    enum rgkv_err err = cluster_check_format(c, FORMAT_RESERVES, "private volumes", why);
-    if (err) {
-        buf_printf(why, "; private=false creates a volume that other users can enter");
-        return err;
-    }
-    err = store_change(c, request_for(KV_XATTR_SET, name, KV_MUST_EXIST), why);
-    return cluster_forgive(err, err == RGKV_NO_DATA || lacks_directory(err), why);
 }
 
 static enum rgkv_err mark_if_volume(struct cluster *c, const char *name, struct buf *out, struct buf *why)
@@ -59,9 +45,7 @@ static enum rgkv_err mark_if_volume(struct cluster *c, const char *name, struct 
 enum rgkv_err private_set_all(struct cluster *c, struct buf *out, struct buf *why)
 {
     json_t *names = NULL;
-    enum rgkv_err err = cluster_check_format(c, FORMAT_RESERVES, "private volumes", why);
-    if (!err)
-        err = records_prepare(c, why);
+    enum rgkv_err err = records_prepare(c, why);
     if (!err)
         err = records_list(c, "", &names, why);
     for (size_t i = 0; i < json_array_size(names) && !err; i++)

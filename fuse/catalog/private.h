@@ -5,11 +5,7 @@
 #include "fuse/catalog/records.h"
 
 MUST_USE enum rgkv_err private_get(struct cluster *c, const char *name, bool *ret_private, struct buf *why);
-
-/* The next three functions return NOT_PERMITTED if the cluster needs an upgrade for private volumes. */
 MUST_USE enum rgkv_err private_set(struct cluster *c, const char *name, bool is_private, struct buf *why);
-/* Waits until the name's group has the format in which a transaction can create a private directory. */
-MUST_USE enum rgkv_err private_prepare(struct cluster *c, const char *name, struct buf *why);
 /* Makes all volumes private, adopted and removed ones too. Appends a line to `out` for each that changes. */
 MUST_USE enum rgkv_err private_set_all(struct cluster *c, struct buf *out, struct buf *why);
 

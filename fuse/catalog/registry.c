@@ -190,7 +190,7 @@ static enum rgkv_err set_limit(struct cluster *c, const char *name, const struct
 
 static enum rgkv_err set_snapshots(struct cluster *c, const char *name, const struct spec *s, struct buf *why)
 {
-    if (s->snapshots == SPEC_SNAPSHOTS_STAY || c->view.format < FORMAT_ROLLBACK)
+    if (s->snapshots == SPEC_SNAPSHOTS_STAY)
         return RGKV_OK;
     return set_attribute(c, name, USAGE_SNAPSHOTS_XATTR,
                          s->snapshots == SPEC_SNAPSHOTS_OFF ? USAGE_SNAPSHOTS_OFF : USAGE_SNAPSHOTS_ON, why);
@@ -201,8 +201,6 @@ enum rgkv_err registry_check_options(const struct cluster *c, const struct spec 
     if ((s->max_bytes || s->unlimited || s->snapshots) && net_client_has_own_key(c->client))
         return FAILURE(why, RGKV_NOT_PERMITTED, "%s= needs the cluster secret: create or set the volume on a node",
                        s->max_bytes || s->unlimited ? "size" : "snapshots");
-    if (s->snapshots == SPEC_SNAPSHOTS_OFF && c->view.format < FORMAT_ROLLBACK)
-        return FAILURE(why, RGKV_NOT_PERMITTED, "snapshots=off needs an upgrade of the nodes that rgkvfs status names");
     return RGKV_OK;
 }
 
@@ -228,8 +226,7 @@ static enum rgkv_err make_directory(struct cluster *c, const char *name, const s
                                     struct buf *why)
 {
     struct new_directory dir = {.uid = s->uid, .gid = s->gid, .is_private = s->privacy != SPEC_PUBLIC};
-    enum rgkv_err err = dir.is_private ? private_prepare(c, name, why) : RGKV_OK;
-    return err ? err : records_put_with_directory(c, name, record, &dir, why);
+    return records_put_with_directory(c, name, record, &dir, why);
 }
 
 /* Gives an unfinished volume, or the one that another machine has just made. */

@@ -50,7 +50,7 @@ enum registry_existing {
 MUST_USE enum rgkv_err registry_create(struct cluster *c, const char *name, const struct spec *s,
                                        enum registry_existing existing, struct buf *why);
 
-/* NOT_PERMITTED: an option needs the cluster secret, or an upgrade of the cluster. */
+/* NOT_PERMITTED: an option needs the cluster secret. */
 MUST_USE enum rgkv_err registry_check_options(const struct cluster *c, const struct spec *s, struct buf *why);
 /* Applies the `size=`, `private=` and `snapshots=` of the spec to the top-level directory. */
 MUST_USE enum rgkv_err registry_set_options(struct cluster *c, const char *name, const struct spec *s, struct buf *why);

@@ -258,8 +258,6 @@ enum rgkv_err rollback_begin(struct cluster *c, const char *name, const char *sn
 {
     struct top_dir d;
     *ret_r = (struct rollback){.cluster = c, .observer = observer, .name = name};
-    if (cluster_check_format(c, FORMAT_ROLLBACK, "rollbacks", why))
-        return RGKV_NOT_PERMITTED;
     enum rgkv_err err = registry_stat(c, name, &d, why);
     if (err == RGKV_NOT_FOUND)
         removal_suggest_restore(c, name, why);
@@ -311,10 +309,6 @@ enum rgkv_err rollback_finish(struct rollback *r, struct buf *why)
     enum rgkv_err err = rollback_copy(r, why);
     if (!err)
         err = rollback_unmark(r, why);
-    if (err == RGKV_QUOTA) { /* Only before FORMAT_RESTORES. A repetition alone would fail in the same way. */
-        buf_printf(why, "\nremoved files that are still open, and reserved ranges, count against the limit");
-        advise_higher_limit(r->name, why);
-    }
     if (err)
         explain_failure(r, err, why);
     return err;

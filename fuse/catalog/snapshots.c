@@ -33,9 +33,7 @@ static bool is_missing(enum rgkv_err err) { return err == RGKV_NOT_FOUND || err 
 static enum rgkv_err read_list(struct search *s, struct buf *why)
 {
     struct client_request q = {.kind = CLIENT_READ, .read = CTRL_READ_ALL_SNAPSHOTS};
-    if (s->c->view.format < FORMAT_ROLLBACK)
-        q.read = CTRL_READ_SNAPSHOTS;
-    else if (net_client_has_own_key(s->c->client))
+    if (net_client_has_own_key(s->c->client))
         q.number = s->dir.ino;
     enum rgkv_err err = cluster_ask(s->c, &q, why);
     if (err)

@@ -1,6 +1,5 @@
 #include "fuse/catalog/staging.h"
 
-#include <poll.h>
 #include <stdlib.h>
 
 #include "fuse/catalog/erase.h"
@@ -12,8 +11,6 @@
 
 #define UNOWNED_S 60u
 #define NAME_BYTES 64u
-#define TAKES_MAX 5u
-#define TAKE_PAUSE_MS 200
 
 static enum rgkv_err fail_as_erased(const struct staging *s, struct buf *why)
 {
@@ -62,27 +59,6 @@ static enum rgkv_err erase(struct cluster *c, const char *dir, struct buf *why)
     return err ? err : records_delete(c, dir, why);
 }
 
-static bool is_full(struct cluster *c, uint32_t shard, struct buf *why)
-{
-    char missing[NAME_BYTES];
-    shard_name(STAGING_PREFIX "none", shard, c->view.nshards, missing, sizeof missing);
-    const struct local_path key = local_path(missing, "room");
-    return store_change(c, (struct kv_request){.op = KV_MKDIR, .key = bytes_str(key.text)}, why) == RGKV_NO_SPACE;
-}
-
-/* With full disks, nodes of 0.14.0 or older hide an owner's silence, so only a take detects a dead owner.
- * Otherwise no take is tried, because it could disturb the final rename. Returns the new token, or 0. */
-static uint64_t take_if_full(struct cluster *c, const char *dir, struct buf *why)
-{
-    const struct kv_request take = {.op = KV_VOLUME_TAKE, .key = bytes_str(dir), .data = bytes_str("purge")};
-    if (!is_full(c, shard_of(c, dir), why))
-        return 0;
-    for (unsigned i = 0; i < TAKES_MAX; i++, (void)poll(NULL, 0, TAKE_PAUSE_MS))
-        if (!store_change(c, take, why))
-            return c->reply.version;
-    return 0;
-}
-
 static enum rgkv_err purge_if_left(struct cluster *c, const char *dir, struct buf *why)
 {
     struct top_dir d = {0};
@@ -91,7 +67,7 @@ static enum rgkv_err purge_if_left(struct cluster *c, const char *dir, struct bu
     enum rgkv_err err = registry_stat(c, dir, &d, why);
     if (err)
         return err == RGKV_NOT_FOUND ? erase(c, dir, why) : err;
-    if (d.owner.token && !d.owner.expired && !(d.owner.token = take_if_full(c, dir, why)))
+    if (d.owner.token && !d.owner.expired)
         return RGKV_OK;
     if ((err = registry_end_owner(c, dir, d.owner.token, why)) || (err = records_get(c, dir, &record, why)))
         return err;
@@ -184,9 +160,7 @@ static enum rgkv_err make_directory(struct cluster *c, struct staging *s, const 
     json_t *record = NULL;
     arc4random_buf(&random, sizeof random);
     shard_hidden_name(STAGING_PREFIX, random, shard, c->view.nshards, s->dir);
-    enum rgkv_err err = private_prepare(c, s->dir, why);
-    if (!err)
-        err = make_record(c, s->name, &record, why);
+    enum rgkv_err err = make_record(c, s->name, &record, why);
     if (!err)
         err = records_put_with_directory(c, s->dir, record, &(struct new_directory){spec->uid, spec->gid, true}, why);
     json_decref(record);

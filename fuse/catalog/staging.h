@@ -27,7 +27,7 @@ MUST_USE enum rgkv_err staging_check_name(struct cluster *c, const char *name, s
 MUST_USE enum rgkv_err staging_check_no_rival(struct cluster *c, const char *name, struct buf *why);
 
 /* Makes the directory for the volume `name`, with the options of `spec`. It lies in `shard` (placing.h).
- * EXISTS: the name is in use. NOT_PERMITTED: the cluster needs an upgrade, or the limit needs the cluster secret.
+ * EXISTS: the name is in use. NOT_PERMITTED: the limit needs the cluster secret.
  * Call staging_purge() first, because leftovers take room. */
 MUST_USE enum rgkv_err staging_begin(struct cluster *c, const char *name, const struct spec *spec, uint32_t shard,
                                      struct staging *ret_s, struct buf *why);

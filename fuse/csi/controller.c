@@ -35,7 +35,7 @@ enum rgkv_err controller_check_rights(struct controller *k)
         return FAILURE(k->why, RGKV_NOT_PERMITTED,
                        "this machine has only a credential, but limits and snapshots need the cluster secret: "
                        "run the sidecars on a node of rgkvfs");
-    return cluster_check_format(&k->cluster, FORMAT_ROLLBACK, "claims", k->why);
+    return RGKV_OK;
 }
 
 enum rgkv_err controller_require(struct controller *k, const char *value, const char *field)

@@ -21,7 +21,7 @@ struct controller {
 MUST_USE enum rgkv_err controller_connect(struct controller *k);
 /* Excludes this machine's other calls with the same kind and name, until the call ends. ABORTED. */
 MUST_USE enum rgkv_err controller_lock(struct controller *k, const char *kind, const char *name);
-/* NOT_PERMITTED: the machine has only a credential, or the cluster needs an upgrade. */
+/* NOT_PERMITTED: the machine has only a credential. */
 MUST_USE enum rgkv_err controller_check_rights(struct controller *k);
 MUST_USE enum rgkv_err controller_require(struct controller *k, const char *value, const char *field); /* INVALID */
 /* Any text may be given as an id. NOT_FOUND, also for a directory that is no volume. */

@@ -119,11 +119,3 @@ enum rgkv_err cluster_forgive(enum rgkv_err err, bool is_harmless, struct buf *w
     buf_clear(why);
     return RGKV_OK;
 }
-
-enum rgkv_err cluster_check_format(const struct cluster *c, uint32_t format, const char *things, struct buf *why)
-{
-    if (c->view.format >= format)
-        return RGKV_OK;
-    buf_clear(why);
-    return FAILURE(why, RGKV_NOT_PERMITTED, "%s need an upgrade of the nodes that rgkvfs status names", things);
-}

@@ -35,8 +35,5 @@ MUST_USE enum rgkv_err cluster_ask(struct cluster *c, const struct client_reques
 MUST_USE enum rgkv_err cluster_ask_kv(struct cluster *c, struct kv_request q, struct buf *why);
 /* Returns `err`, unless it is harmless: the result is OK then, and `why` is cleared. */
 MUST_USE enum rgkv_err cluster_forgive(enum rgkv_err err, bool is_harmless, struct buf *why);
-/* NOT_PERMITTED: the cluster's format is older. `things` is the subject of the sentence, such as "volumes". */
-MUST_USE enum rgkv_err cluster_check_format(const struct cluster *c, uint32_t format, const char *things,
-                                            struct buf *why);
 
 #endif

@@ -13,7 +13,7 @@
 #include "fuse/host/private_store.h"
 
 #define FILE_PREFIX "rgkvfs@"
-#define UNIT_VARIABLE "RGKVFS_WAITS_AT_BOOT" /* Only our unit sets it. Mounts of older releases keep this name. */
+#define UNIT_VARIABLE "RGKVFS_WAITS_AT_BOOT" /* Only our unit sets it. Running mounts keep this name. */
 
 bool instance_is_this_process(void) { return getenv(UNIT_VARIABLE); }
 

@@ -83,8 +83,6 @@ void client_free(struct client *c)
 
 /* ---- inputs ---- */
 
-static bool has_read_leases(const struct client *c) { return c->cache && c->has_view && c->view.format >= FORMAT_READ_LEASES; }
-
 /* Returns false for a request that has no deadline. */
 static bool shorten_deadline(struct client *c, struct request *r, uint64_t wake_us)
 {
@@ -118,7 +116,7 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
     }
     if (c->locked_out && shorten_deadline(c, r, UINT64_MAX))
         return id;
-    if (q->kind == CLIENT_KV && has_read_leases(c)) {
+    if (q->kind == CLIENT_KV && c->cache && c->has_view) {
         if (outcome_from_cache(c, r))
             return id;
         cache_begin(c->cache, &r->kv, &r->cache);

@@ -36,7 +36,7 @@ static uint64_t silence_us(const struct client *c, const struct group *g, const 
 void local_reads_name_version(struct client *c, struct request *r)
 {
     struct kv_request *q = &r->kv;
-    if (!c->has_view || c->view.format < FORMAT_LOCAL_FILES || !kv_by_number(q) || !cache_knows_read(q))
+    if (!c->has_view || !kv_by_number(q) || !cache_knows_read(q))
         return;
     const struct kv_attr *leased = c->cache ? cache_attr_for_read(c->cache, q, c->now_us) : NULL;
     if (leased)
@@ -49,7 +49,7 @@ void local_reads_name_version(struct client *c, struct request *r)
 
 struct link *local_reads_route(struct client *c, struct group *g, struct request *r)
 {
-    bool may = !r->copies && c->view.format >= FORMAT_PAGES && c->now_us >= g->local.paused_until_us;
+    bool may = !r->copies && c->now_us >= g->local.paused_until_us;
     struct link *l = may && (r->kv.local.version || !r->cache.began) ? group_local_link(c, g) : NULL;
     bool races = l && !(g->led && l == g->target) && !MUTANT(local_awaited);
     r->local_silence_us = races ? silence_us(c, g, r) : 0;

@@ -62,7 +62,7 @@ void names_learn(struct client *c, struct kv_request *q, uint32_t shard)
     uint8_t room[KEY_NUMBER_BYTES];
     struct bytes number = number_of(q, room), top = number.len ? number : key_top(q->key);
     struct name *n = name_find(c, top);
-    if (c->view.format >= FORMAT_INODES && kv_by_number(q))
+    if (kv_by_number(q))
         q->flags |= KV_NUMBER_REDIRECTED;
     if (n)
         name_forget(c, n);
@@ -83,8 +83,7 @@ bool names_search(const struct client *c, struct request *r, enum rgkv_err err, 
 {
     const struct kv_request *q = &r->kv;
     bool old_version = (q->op == KV_GET || q->op == KV_PIN) && q->flags & KV_IF_VERSION;
-    if (c->view.format < FORMAT_INODES || !kv_by_number(q) ||
-        (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
+    if (!kv_by_number(q) || (err != RGKV_NOT_FOUND && !(err == RGKV_STALE && old_version)))
         return false;
     uint32_t of_key = kv_key_shard(q->key, c->view.nshards), of_number = kv_ino_shard(q->ino, c->view.nshards);
     bool is_path = q->key.data[0] != '/' && key_top(q->key).len < q->key.len;

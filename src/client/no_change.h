@@ -1,5 +1,5 @@
 /* A change that has no effect: its condition is a version that no file has. It still passes through the log, and its
- * session records the error VERSION. Nodes of every release execute it. */
+ * session records the error VERSION. */
 #ifndef RGKV_CLIENT_NO_CHANGE_H
 #define RGKV_CLIENT_NO_CHANGE_H
 

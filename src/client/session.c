@@ -109,7 +109,7 @@ static void session_ask_time(struct client *c, struct session *s)
     if (s->contact)
         return;
     struct kv_request q = {.op = KV_TIME, .shard = s->shard, .client = c->client};
-    if (c->contacts++ == 0 && c->view.format >= FORMAT_DELTAS) /* one at a time: the answer may have 48 kB */
+    if (c->contacts++ == 0) /* one at a time: the answer may have 48 kB */
         q.flags = KV_ALL_SHARDS;
     struct client_request wrapped = {.kind = CLIENT_KV, .kv = &q};
     s->contact = request_new(c, &wrapped);

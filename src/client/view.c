@@ -2,13 +2,6 @@
  * group that says WRONG_GROUP knows better at once, and the poll is repeated without being held. */
 #include "client/engine.h"
 
-PRINTF(3, 0) static void refuse_for_format(struct client *c, struct request *r, const char *format, const char *release)
-{
-    struct buf why = {0};
-    buf_printf(&why, format, release);
-    outcome_finish(c, r, RGKV_NOT_PERMITTED, buf_string(&why));
-}
-
 void view_poll_start(struct client *c)
 {
     struct client_request q = {.kind = CLIENT_VIEW};
@@ -73,23 +66,18 @@ void view_no_group_yet(struct client *c)
 
 void view_start_kv(struct client *c, struct request *r)
 {
-    if (r->kv.op == KV_TXN && c->view.format < FORMAT_WATCHES) {
-        refuse_for_format(c, r, FORMAT_NEEDED("transactions need", FORMAT_WATCHES));
-        return;
-    }
     if (r->kv.op == KV_TXN)
         txn_route(c, r);
     if (r->kv.key.len && !(r->kv.fs_snapshot && kv_op_reads(r->kv.op))) {
         r->kv.flags &= ~(uint32_t)KV_NAME_REDIRECTED;
-        r->kv.flags |= c->view.format >= FORMAT_REDIRECTS ? KV_FOLLOWS_REDIRECTS : 0;
+        r->kv.flags |= KV_FOLLOWS_REDIRECTS;
         r->kv.flags |= names_route(c, &r->kv, &r->kv.shard) ? KV_NAME_REDIRECTED : 0;
     }
     if (r->kv.op == KV_RENAME)
         r->kv.key2_hint = names_hint(c, r->kv.key2);
-    r->kv.large = c->view.format >= FORMAT_LARGE;
-    r->kv.acls = c->view.format >= FORMAT_APPLICATIONS;
-    r->kv.omits_zeros = r->kv.op == KV_GET && c->view.format >= FORMAT_LOCAL_FILES;
-    if (c->view.format >= FORMAT_VOLUMES && request_mutates(r))
+    r->kv.large = r->kv.acls = true;
+    r->kv.omits_zeros = r->kv.op == KV_GET;
+    if (request_mutates(r))
         r->kv.flags |= KV_KNOWS_VOLUMES;
     r->kv.client = c->client;
     r->kv.seq = r->kv.floor = request_mutates(r) ? 1 : 0;
@@ -113,77 +101,31 @@ static void start_admin(struct client *c, struct request *r)
     outcome_finish(c, r, err, buf_string(&why));
 }
 
-static bool is_verify(const struct request *r)
+/* Returns the format that the cluster needs for the request. An older controller would close the connection on it. */
+static uint32_t format_of(const struct request *r)
 {
-    return r->kind == CLIENT_READ ? r->read == CTRL_READ_VERIFY : r->kind == CLIENT_ADMIN && r->admin->op == CTRL_VERIFY;
+    bool is_for_backups = r->kind == CLIENT_ADMIN && r->admin->op == CTRL_BACKUP;
+    return is_for_backups ? backup_action_format(r->admin->backup.action) : FORMAT_NONE;
 }
 
-static bool needs_scopes(const struct request *r)
+static void refuse_for_format(struct client *c, struct request *r)
 {
-    if (r->kind == CLIENT_READ)
-        return r->read == CTRL_READ_ALL_SNAPSHOTS;
-    return r->kind == CLIENT_ADMIN && ctrl_op_snapshot(r->admin->op) && r->admin->snapshot.scope.ino;
-}
-
-/* An older controller would close the connection on such a request. */
-static bool needs_snapshots(const struct request *r)
-{
-    if (is_verify(r) || needs_scopes(r))
-        return true;
-    if (r->kind == CLIENT_READ)
-        return r->read == CTRL_READ_SNAPSHOTS || r->read == CTRL_READ_SCHEDULE;
-    return r->kind == CLIENT_ADMIN && ctrl_op_snapshot(r->admin->op);
-}
-
-static bool is_for_machines(const struct request *r)
-{
-    return r->kind == CLIENT_READ ? r->read == CTRL_READ_MACHINES : r->kind == CLIENT_ADMIN && r->admin->op == CTRL_MACHINES;
-}
-
-static bool is_for_backups(const struct request *r)
-{
-    return r->kind == CLIENT_READ ? r->read == CTRL_READ_BACKUP : r->kind == CLIENT_ADMIN && r->admin->op == CTRL_BACKUP;
+    struct buf why = {0};
+    buf_printf(&why, REHEARSALS_NEED_UPGRADE);
+    outcome_finish(c, r, RGKV_NOT_PERMITTED, buf_string(&why));
 }
 
 void view_start(struct client *c, struct request *r)
 {
-    bool acknowledges = r->kind == CLIENT_ADMIN && r->admin->op == CTRL_ACKNOWLEDGE;
-    bool sets_growth = r->kind == CLIENT_ADMIN && r->admin->op == CTRL_GROWTH;
-    bool forces_repair = r->kind == CLIENT_ADMIN && is_verify(r) && r->admin->verify.action == VERIFY_FORCE_REPAIR;
-    if (r->kind == CLIENT_READ && ctrl_read_shows_directories(r->read, r->number) && c->view.format < FORMAT_MACHINES) {
-        if (!c->has_view) {
-            view_wait(c, r, UINT64_MAX);
-            return;
-        }
-        r->number &= ~CTRL_READ_DIRECTORIES;
-    }
-    if ((r->kind == CLIENT_KV || needs_snapshots(r) || acknowledges || is_for_machines(r) || is_for_backups(r) || sets_growth) &&
-        !c->has_view) {
+    if (!c->has_view && (r->kind == CLIENT_KV || format_of(r))) {
         view_wait(c, r, UINT64_MAX);
         return;
     }
     r->started = true;
     if (r->kind == CLIENT_KV)
         view_start_kv(c, r);
-    else if (needs_scopes(r) && c->view.format < FORMAT_ROLLBACK)
-        refuse_for_format(c, r, SCOPES_NEED_UPGRADE);
-    else if (needs_snapshots(r) && is_verify(r) && c->view.format < FORMAT_SNAPSHOTS)
-        refuse_for_format(c, r, VERIFY_NEEDS_UPGRADE);
-    else if (needs_snapshots(r) && c->view.format < FORMAT_SNAPSHOTS)
-        refuse_for_format(c, r, SNAPSHOTS_NEED_UPGRADE);
-    else if (forces_repair && c->view.format < FORMAT_MENDING)
-        refuse_for_format(c, r, FORMAT_NEEDED("this needs", FORMAT_MENDING));
-    else if (acknowledges && c->view.format < FORMAT_RECOVERY)
-        refuse_for_format(c, r, RECOVERY_NEEDS_UPGRADE);
-    else if (is_for_machines(r) && c->view.format < FORMAT_MACHINES)
-        refuse_for_format(c, r, MACHINES_NEED_UPGRADE);
-    else if (sets_growth && c->view.format < FORMAT_GROWTH)
-        refuse_for_format(c, r, GROWTH_NEEDS_UPGRADE);
-    else if (is_for_backups(r) && c->view.format < FORMAT_APPLICATIONS)
-        refuse_for_format(c, r, BACKUPS_NEED_UPGRADE);
-    else if (is_for_backups(r) && r->kind == CLIENT_ADMIN &&
-             c->view.format < backup_action_format(r->admin->backup.action))
-        refuse_for_format(c, r, REHEARSALS_NEED_UPGRADE);
+    else if (c->view.format < format_of(r))
+        refuse_for_format(c, r);
     else if (r->kind == CLIENT_ADMIN)
         start_admin(c, r);
     else if (r->kind == CLIENT_READ && (r->read < 1 || r->read >= CTRL_READ_COUNT))
@@ -233,7 +175,7 @@ static bool view_makes_sense(const struct client *c, const struct ctrl_view *v)
 static enum rgkv_err view_replace(struct client *c, const struct ctrl_view *v, const struct view_changes *changes)
 {
     bool fits = view_adopt(&c->view, v, changes);
-    c->takes_delta = fits && c->view.format >= FORMAT_DELTAS;
+    c->takes_delta = fits;
     if (!fits)
         return RGKV_BUSY;
     if (!c->has_view)

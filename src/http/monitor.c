@@ -1,13 +1,7 @@
-/* One round:
- *
- *     the view ──▶ the status ──▶ the metrics ──▶ publish
- *
- * The view is skipped once the cluster is known to have FORMAT_REPORTS. Before that format the leader cannot send the
- * status, so the view and the leader's losses are judged here. */
+/* One round: the status ──▶ the metrics ──▶ publish. */
 #include "http/monitor.h"
 
 #include "ctrl/status/status_json.h"
-#include "http/old_losses.h"
 #include "http/volumes.h"
 #include "loop/clock.h"
 #include "net/roll_caller.h"
@@ -29,9 +23,6 @@ struct monitor {
 
 static void begin_round(uv_timer_t *timer);
 
-static const struct ctrl_view *view_of(const struct monitor *m) { return client_view(net_client_engine(m->client)); }
-static bool has_reports(const struct ctrl_view *v) { return v && v->format >= FORMAT_REPORTS; }
-
 static void submit(struct monitor *m, struct client_request q, net_client_done *done)
 {
     net_client_submit(m->client, &q, TIMEOUT_US, done, m);
@@ -45,13 +36,6 @@ static void publish(struct monitor *m, struct bytes metrics)
     uv_timer_start(&m->pause, begin_round, PAUSE_MS, 0);
 }
 
-static void take_judgement(struct monitor *m, struct status *s)
-{
-    json_decref(m->status);
-    m->status = status_json(s, STATUS_JSON_ALL);
-    status_release(s);
-}
-
 static void publish_unreached(struct monitor *m)
 {
     struct status s;
@@ -59,7 +43,9 @@ static void publish_unreached(struct monitor *m)
         return;
     struct unreached u = roll_caller_findings(m->roll_caller);
     status_init_roll_call(&s, &u);
-    take_judgement(m, &s);
+    json_decref(m->status);
+    m->status = status_json(&s, STATUS_JSON_ALL);
+    status_release(&s);
     publish(m, BYTES_EMPTY);
 }
 
@@ -87,50 +73,11 @@ static void on_status(void *arg, const struct client_effect *e)
         publish_unreached(m);
 }
 
-static void fetch_status(struct monitor *m)
-{
-    uint64_t part = STATUS_JSON_ALL | CTRL_READ_DIRECTORIES;
-    submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = part}, on_status);
-}
-
-static void judge_old_cluster(struct monitor *m, struct bytes losses)
-{
-    struct status s;
-    status_init(&s, view_of(m), NULL, 0);
-    old_losses_judge(&s, losses);
-    take_judgement(m, &s);
-    fetch_metrics(m);
-}
-
-static void on_losses(void *arg, const struct client_effect *e)
-{
-    struct monitor *m = arg;
-    if (e->err || m->closing)
-        publish_unreached(m);
-    else
-        judge_old_cluster(m, e->text);
-}
-
-static void on_view(void *arg, const struct client_effect *e)
-{
-    struct monitor *m = arg;
-    if (e->err || m->closing)
-        publish_unreached(m);
-    else if (has_reports(e->view))
-        fetch_status(m);
-    else if (e->view->format >= FORMAT_BOOT_EPOCHS)
-        submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_LOSSES}, on_losses);
-    else
-        judge_old_cluster(m, BYTES_EMPTY);
-}
-
 static void begin_round(uv_timer_t *timer)
 {
     struct monitor *m = timer->data;
-    if (has_reports(view_of(m)))
-        fetch_status(m);
-    else
-        submit(m, (struct client_request){.kind = CLIENT_VIEW}, on_view);
+    uint64_t part = STATUS_JSON_ALL | CTRL_READ_DIRECTORIES;
+    submit(m, (struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_JSON, .number = part}, on_status);
 }
 
 struct monitor *monitor_new(uv_loop_t *loop, const struct net_client_options *o)

@@ -3,7 +3,7 @@
  *     site.c        paths to replies                    httpd.c     libmicrohttpd on the loop, and its limits
  *     monitor.c     fetches from the controller         page/       the page for people (assets.h)
  *     documents.c   the bodies, made once per fetch     history.c   rates and latency for the page's plots
- *     old_losses.c  the state during an upgrade         volumes.c   the top-level directories, on demand */
+ *     volumes.c     the top-level directories, on demand */
 #ifndef RGKV_HTTP_SITE_H
 #define RGKV_HTTP_SITE_H
 

@@ -1,6 +1,5 @@
 #include "http/volumes.h"
 
-#include "base/format.h"
 #include "client/volume_list/volume_list.h"
 #include "loop/clock.h"
 
@@ -77,14 +76,14 @@ static void request_page(struct volumes *v)
         publish(v, !v->list.n_silent);
 }
 
-/* The monitor's requests for the status bring no view, so the cached one may be of an older format. */
+/* Begins the listing, which needs the number of shards from the view. */
 static void view_replied(void *arg, const struct client_effect *e)
 {
     struct volumes *v = arg;
     v->ticket = 0;
     if (v->closing) {
         mem_free(v);
-    } else if (!view_of(v) || view_of(v)->format < FORMAT_VOLUMES) {
+    } else if (!view_of(v)) {
         publish(v, false);
     } else {
         volume_list_init(&v->list, view_of(v)->nshards);

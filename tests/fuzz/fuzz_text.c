@@ -5,7 +5,7 @@
 #include "ctrl/status/roll_call.h"
 #include "ctrl/status/status_json.h"
 #include "ctrl/text/text.h"
-#include "fuse/cli/command/old_texts.h"
+#include "fuse/cli/command/text_rows.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/unit/wire_frame.h"
 
@@ -112,15 +112,15 @@ static void typed(struct bytes text)
     buf_release(&plain);
 }
 
-/* Any input as the text of an old release, as a name, and as the controller's judgement. */
+/* Any input as the text of a control file, as a name, and as the controller's judgement. */
 static void as_json(struct bytes text)
 {
     struct problems list = {0};
     struct buf out = {0};
-    json_t *judgement = json_parse(text), *all = old_health_json(text);
+    json_t *judgement = json_parse(text), *all = json_object();
     problems_from_json(judgement, &list);
     problems_to_json(&list, all);
-    json_put(all, "moves", old_rows_json("moves", text));
+    json_put(all, "moves", text_rows_json("moves", text));
     json_put(all, "name", json_name(text));
     json_print(all, &out);
     for (size_t i = 0; i + 1 < out.len; i++)

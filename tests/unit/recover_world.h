@@ -80,7 +80,7 @@ static inline void node_init(struct mock_node *n, unsigned i)
     const struct raft_entry_id end = {.index = 10, .term = 1};
     n->state = (struct node_state){.node = i + 1,
                                    .cluster = CLUSTER,
-                                   .format = FORMAT_GUIDED,
+                                   .format = FORMAT_FLOOR,
                                    .election_us = SECOND_US,
                                    .view = 1,
                                    .copies = n->copies,
@@ -179,9 +179,7 @@ static inline struct bytes state_text(struct world *w, unsigned machine)
 static inline void reply(struct world *w, unsigned machine)
 {
     struct mock_node *n = &w->nodes[machine];
-    char account[32];
-    snprintf(account, sizeof(account), "{\"format\": %u}", (unsigned)FORMAT_GUIDED);
-    const struct bytes text = n->wants_account ? bytes_str(account) : state_text(w, machine);
+    const struct bytes text = n->wants_account ? bytes_str("{}") : state_text(w, machine);
     const struct msg m = {.kind = MSG_CTRL_TEXT, .id = n->request_id, .ctrl_text.text = text};
     if (n->request_id)
         recover_run_receive(&w->run, addr_of(machine), &m, w->now_us);

@@ -7,10 +7,7 @@ struct world *world_new(void)
     struct world *w = mem_zalloc(sizeof *w);
     w->rig = rig_new(1);
     w->cluster = fake_connected();
-    w->cluster->view.format = FORMAT_NEWEST;
     fake_to(w->cluster, w->cluster->now + 5 * SECOND);
-    fake_view_newer(w->cluster);
-    assert_int_equal(client_view(w->cluster->c)->format, FORMAT_NEWEST);
     w->now_us = SECOND;
     assert_int_equal(on(w->rig, KV_MKDIR, "v"), RGKV_OK);
     return w;
@@ -219,10 +216,10 @@ static struct kv_reply renewal_reply(struct world *w, const struct kv_request *q
     return reply;
 }
 
-static bool is_checked_write(const struct kv_request *q)
+static bool is_checked(const struct kv_request *q, enum change_kind kind)
 {
     struct change c;
-    return q->op == KV_VOLUME_BATCH && batch_checked_change(q->data, &c) && c.kind == CHANGE_WRITE;
+    return q->op == KV_VOLUME_BATCH && batch_checked_change(q->data, &c) && c.kind == kind;
 }
 
 void flight_execute(struct world *w, unsigned i)
@@ -247,8 +244,11 @@ void flight_execute(struct world *w, unsigned i)
             map_source_put(&f->out, w->map_source);
         buf_put(&f->out, buf_bytes(&w->rig->out));
         f->reply.data = buf_bytes(&f->out);
-    } else if (w->disks_are_full && is_checked_write(&f->request)) {
+    } else if (w->disks_are_full && is_checked(&f->request, CHANGE_WRITE)) {
         f->reply = (struct kv_reply){.err = RGKV_NO_SPACE, .more = w->space_is_coming};
+    } else if (w->refuses_clones && is_checked(&f->request, CHANGE_CLONE)) {
+        f->reply = (struct kv_reply){.err = RGKV_STALE};
+        w->n_refused_clones++;
     } else {
         static const uint8_t no_room[sizeof(uint64_t)];
         enum rgkv_err err = rig_do(w->rig, f->request);

@@ -42,6 +42,8 @@ struct world {
     struct map_source map_source;
     void (*read_extents)(unsigned slot, const struct extent_plan *plan); /* See world_read_extents(). */
     bool engine_has_run;
+    bool refuses_clones;
+    unsigned n_refused_clones;
     bool disks_are_full, space_is_coming; /* Full disks promise no room, and refuse checked writes. */
     /* If it is set, it gets all results of calls that have waited. Their tags need not be outcomes then. */
     void (*done)(void *tag, const struct volume_result *r);

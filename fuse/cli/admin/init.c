@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/format.h"
 #include "base/quote.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
@@ -201,7 +200,7 @@ static bool is_ready(const struct ctrl_view *v)
     for (uint32_t i = 0; i < v->nshards; i++)
         if (!v->shards[i].active)
             return false;
-    return v->format >= FORMAT_MACHINES;
+    return true;
 }
 
 static enum rgkv_err await_ready(struct init *in, struct buf *why)
@@ -212,7 +211,7 @@ static enum rgkv_err await_ready(struct init *in, struct buf *why)
             return err;
         usleep(POLL_US);
     }
-    return FAILURE(why, RGKV_UNREACHABLE, "the node is older than this program, or serves no files: see rgkvfs status");
+    return FAILURE(why, RGKV_UNREACHABLE, "the node serves no files: see rgkvfs status");
 }
 
 static enum rgkv_err set_policy(struct init *in, struct buf *why)

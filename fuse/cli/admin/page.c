@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#include "base/format.h"
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/table.h"
 #include "fuse/cli/setup/defaults.h"
@@ -184,9 +183,9 @@ static enum rgkv_err move_page(const struct page_address *from, const struct pag
         err = store(to->text, why);
     if (!err && !await_reply(to, PAGE_ANSWERS))
         err = FAILURE(why, RGKV_UNREACHABLE,
-                      "the page does not answer at %s: see journalctl -u rgkvd. The running node needs release %s or "
-                      "later, and must have been started without --http",
-                      to->text, FORMAT_RELEASE(FORMAT_SURVEY));
+                      "the page does not answer at %s: see journalctl -u rgkvd. The running node must have been "
+                      "started without --http",
+                      to->text);
     if (!err)
         return RGKV_OK;
     buf_put_u8(why, '\n');

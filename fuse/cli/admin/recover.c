@@ -203,8 +203,7 @@ static int without_nodes(const struct recovery *r)
     ARRAY_FOR_EACH(const struct recover_machine, m, r->run.census.machines, r->run.census.n_machines)
         has_answered |= m->has_answered;
     if (has_answered || trouble)
-        fprintf(stderr, "rgkvfs: recover needs the cluster secret, and release %s on the nodes that run%s%s\n",
-                FORMAT_RELEASE(FORMAT_GUIDED), trouble ? ": " : "", trouble ? trouble : "");
+        fprintf(stderr, "rgkvfs: recover needs the cluster secret%s%s\n", trouble ? ": " : "", trouble ? trouble : "");
     else
         fprintf(stderr, "rgkvfs: no node answers. Start rgkvd on all machines that are left. If a node exits, the last "
                         "line of its log has the remedy\n");
@@ -221,16 +220,13 @@ static int with_several_clusters(const struct recovery *r)
 
 /* Surveys a node without peers, and returns true if it must be recovered through its directory. Such a node exits on
  * damage, and its service restarts it, so it may answer now and then. Returns false, so that the node keeps running,
- * if all groups work, if several clusters answer, if a copy lacks space, or if the node refuses this client or does not
- * know MSG_RECOVER. */
+ * if all groups work, if several clusters answer, if a copy lacks space, or if the node refuses this client. */
 static bool lone_node_is_down(struct recovery *r)
 {
     await_end_of(r, RECOVER_SURVEYING, clock_now_us() + LONE_SURVEY_US);
     make_plan(r);
     bool stays = net_client_trouble(r->cluster.client) || recover_plan_count(&r->plan, RECOVER_WORKS) == r->plan.n ||
                  r->run.phase == RECOVER_AMBIGUOUS;
-    ARRAY_FOR_EACH(const struct recover_machine, m, r->run.census.machines, r->run.census.n_machines)
-        stays |= m->reply_id && !m->knows_recover;
     for (struct copy_at at = {0}; recover_census_next_copy(&r->run.census, &at);)
         stays |= at.copy->lacks_space;
     return !stays;

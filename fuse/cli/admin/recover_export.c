@@ -47,7 +47,7 @@ static const char *join(struct buf *path, const char *dir, const char *name)
 static void make_manifest(const struct old_store *x, struct manifest *m)
 {
     const struct raft_member self = {.id = 1, .node = x->node->node, .voter = true, .addr = ANY_ADDR};
-    m->format = x->node->format;
+    m->format = MAX(x->node->format, FORMAT_FLOOR); /* The node may not have run since its upgrade. */
     m->node = x->node->node;
     m->cluster = x->node->cluster;
     memcpy(m->addr, self.addr, sizeof(m->addr));
@@ -56,7 +56,7 @@ static void make_manifest(const struct old_store *x, struct manifest *m)
     m->replicas[1] = *x->copy;
     m->replicas[1].old = true; /* Even a sole voter then drops its learners, and so never contacts their nodes. */
     m->replicas[1].kept = false;
-    m->replicas[1].salvages = m->format >= FORMAT_BAD_DISKS;
+    m->replicas[1].salvages = true;
     m->replicas[0].alone = m->replicas[1].alone = true;
     m->n_replicas = 2;
     m->n_epochs = x->node->n_epochs;

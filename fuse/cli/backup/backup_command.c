@@ -175,8 +175,8 @@ static int report(const struct run *r, int status)
     return status || !error ? status : EX_TEMPFAIL;
 }
 
-/* Begins the run. Returns 0, or an errno with its reason in `why`. A cluster or a mount of an older release refuses
- * BEGIN_NOW, so the function falls back to BEGIN without a period, which such a release counts as a regular run. */
+/* Begins the run. Returns 0, or an errno with its reason in `why`. A cluster or a mount of release 0.16.0 refuses
+ * BEGIN_NOW, so the function falls back to BEGIN without a period, which that release counts as a regular run. */
 static int begin(const struct run *r, const struct backup_job *j, struct buf *why)
 {
     bool is_early = j->period_s && j->urgency != BACKUP_IF_DUE;
@@ -198,7 +198,6 @@ static int back_up(const struct backup_job *j)
 {
     struct run r = {.mount = j->mount, .id = clock_random() | 1};
     struct buf why = {0};
-    reply_adopt_timeout(j->mount);
     int error = begin(&r, j, &why);
     int status = error ? status_of_refusal(j, error, buf_string(&why)) : 0;
     buf_release(&why);

@@ -28,10 +28,8 @@ bool backup_mount_check(const char *mount, struct buf *why)
         buf_printf(why, "%s: %s", mount, strerror(error));
     else if (!shows_all_files(buf_bytes(&options)))
         buf_printf(why, "%s shows only one directory: name a mount of all files", mount);
-    else if (reply_probe(mount, "backup") == ENOENT)
-        buf_printf(why, "the mount at %s is of an older release: run rgkvfs upgrade", mount);
     buf_release(&options);
-    return !why->len;
+    return !why->len && reply_begin(mount, why);
 }
 
 /* Appends the first reason to `why`, and releases `reasons`. */

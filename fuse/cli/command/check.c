@@ -11,24 +11,19 @@
 #include "ctrl/status/status_json.h"
 #include "fuse/cli/command/files.h"
 #include "fuse/cli/command/outcome.h"
-#include "fuse/cli/command/status.h"
 
 #define DEADLINE_S 7 /* The mount gives up on the controller sooner, and Nagios on a plugin after 10 s. */
 
-/* Returns an object like that of the file json/state, for a state that no controller has judged. */
-static json_t *state_json(enum cluster_state state, const char *why)
+/* Returns an object like that of the file json/state, for an outage that no controller has judged. */
+static json_t *outage_json(const char *why)
 {
     struct problems list = {0};
     struct buf summary = {0};
     json_t *o = json_object();
-    if (state != CLUSTER_SOUND)
-        remedy_add(problem_add(&list, state == CLUSTER_DOWN ? PROBLEM_OTHER_OUTAGE : PROBLEM_OTHER_FAULT, NULL, "%s",
-                               why),
-                   REMEDY_INSPECT, NULL, "`rgkvfs status` says more.");
-    else if (strstr(why, " is full")) /* Only this warning is in the first line of a page. */
-        problem_add(&list, PROBLEM_VOLUME_FULL, NULL, "%s", why);
+    remedy_add(problem_add(&list, PROBLEM_OTHER_OUTAGE, NULL, "%s", why), REMEDY_INSPECT, NULL,
+               "`rgkvfs status` says more.");
     problems_to_json(&list, o);
-    buf_printf(&summary, "%s: %s", cluster_state_word(state), why);
+    buf_printf(&summary, "%s: %s", cluster_state_word(CLUSTER_DOWN), why);
     json_put(o, "summary", json_text(buf_bytes(&summary)));
     buf_release(&summary);
     problems_release(&list);
@@ -53,54 +48,18 @@ int command_check_report(json_t *state, bool json)
     return code;
 }
 
-/* Before all nodes and the mount run release 0.8.0 there is no judgement, and `health` knows only some problems. Its
- * "degraded" means that files cannot be used. */
-static json_t *state_from_health(const json_t *health)
-{
-    const char *why = json_string_value(json_array_get(json_object_get(health, "why"), 0));
-    const json_t *lost = json_array_get(json_object_get(health, "lost"), 0);
-    const char *addr = json_string_value(json_object_get(lost, "addr"));
-    char text[2 * ADDR_BYTES_MAX];
-    if (!bytes_eq(json_get_text(health, "health"), bytes_str("ok")))
-        return state_json(CLUSTER_DOWN, why ? why : "a group has not answered yet");
-    if (!addr)
-        return state_json(CLUSTER_SOUND, "all groups answer (disks and firewalls are checked after the upgrade)");
-    snprintf(text, sizeof text, "%s is silent", addr);
-    return state_json(CLUSTER_DEGRADED, text);
-}
-
-/* An old mount passes on the page of a new controller, whose first line is the summary. NULL: the page is old. */
-static json_t *state_from_page(const char *mount)
-{
-    struct buf text = {0};
-    json_t *state = NULL;
-    (void)reply_read(mount, "status", &text);
-    char *line = buf_string(&text);
-    line[strcspn(line, "\n")] = '\0';
-    const char *colon = strstr(line, ": ");
-    for (enum cluster_state s = CLUSTER_SOUND; colon && s <= CLUSTER_DOWN; s++)
-        if (bytes_eq(bytes_of(line, (size_t)(colon - line)), bytes_str(cluster_state_word(s))))
-            state = state_json(s, colon + 2);
-    buf_release(&text);
-    return state;
-}
-
+/* Returns the mount's json/state. If that cannot be read, returns an outage with the reason that `health` gives. */
 static json_t *read_state(const char *mount)
 {
-    struct buf text = {0};
-    json_t *state = reply_read(mount, "json/state", &text) ? NULL : json_parse(buf_bytes(&text));
-    buf_release(&text);
+    json_t *state = reply_read_json(mount, "json/state");
     if (state)
         return state;
-    json_t *health = command_health_json(mount);
-    if (!health)
-        return state_json(CLUSTER_DOWN, errno == ENOTCONN ? "the process of the mount has ended: unmount it, and mount "
-                                                            "it again"
-                                                          : strerror(errno));
-    if (bytes_eq(json_get_text(health, "health"), bytes_str("ok")))
-        state = state_from_page(mount);
-    if (!state)
-        state = state_from_health(health);
+    if (errno == ENOTCONN)
+        return outage_json("the process of the mount has ended: unmount it, and mount it again");
+    const char *failure = strerror(errno);
+    json_t *health = reply_read_json(mount, "json/health");
+    const char *why = json_string_value(json_array_get(json_object_get(health, "why"), 0));
+    state = outage_json(why ? why : failure);
     json_decref(health);
     return state;
 }
@@ -142,7 +101,5 @@ void command_check_supervise(const struct invocation *in)
         exit(command_finish(has_exited ? WEXITSTATUS(status) : COMMAND_WRONG));
     }
     kill(child, SIGKILL);
-    exit(command_check_report(state_json(CLUSTER_DOWN,
-                                         "the process of the mount does not answer: it is stopped or hangs"),
-                              in->json));
+    exit(command_check_report(outage_json("the process of the mount does not answer: it is stopped or hangs"), in->json));
 }

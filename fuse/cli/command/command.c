@@ -273,9 +273,7 @@ static int run_on_mount(const struct command *c, struct invocation in, struct bu
     if (!in.mount)
         return is_help ? help_without_mount(NULL, why) : run_without_mount(c, &in, why);
     buf_clear(why);
-    if (!c->without_ctrl)
-        reply_adopt_timeout(in.mount);
-    return c->run(&in);
+    return c->without_ctrl || reply_begin(in.mount, why) ? c->run(&in) : COMMAND_WRONG;
 }
 
 static int run(int argc, char **argv)

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/format.h"
 #include "ctrl/machines/admin.h"
 #include "fuse/cli/command/files.h"
 #include "fuse/cli/command/growth_text.h"
@@ -235,8 +234,7 @@ static int read_machines(const char *mount, struct buf *text)
 {
     int number = reply_read(mount, "machines", text);
     if (number == EPERM)
-        fprintf(stderr, "rgkvfs: this needs release %s on every node, and a key for all files: see rgkvfs status\n",
-                FORMAT_RELEASE(FORMAT_MACHINES));
+        fprintf(stderr, "rgkvfs: this needs a key for all files\n");
     else if (number)
         command_complain(mount, "machines", number);
     return !number ? COMMAND_OK : number == EPERM ? COMMAND_REFUSED : COMMAND_DOWN;

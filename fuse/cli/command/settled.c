@@ -47,11 +47,11 @@ static void print_title(const json_t *status, struct buf *out)
     buf_put(out, json_get_text(move, "why"));
 }
 
-/* An older mount or controller has no JSON, and the title is then the general one. */
+/* Draws the progress bar. If the status cannot be read, the title is the general one. */
 static void draw(struct progress_bar *bar, const char *mount)
 {
-    struct buf text = {0}, title = {0};
-    json_t *status = reply_read(mount, "json/status", &text) ? NULL : json_parse(buf_bytes(&text));
+    struct buf title = {0};
+    json_t *status = reply_read_json(mount, "json/status");
     const json_t *all = json_object_get(status, "progress");
     struct progress p = progress_of(json_get_count(all, "done_bytes"), json_get_count(all, "total_bytes"),
                                     json_get_count(all, "bytes_per_second"));
@@ -59,7 +59,6 @@ static void draw(struct progress_bar *bar, const char *mount)
     progress_bar_draw(bar, buf_string(&title), p.total_bytes ? &p : NULL);
     json_decref(status);
     buf_release(&title);
-    buf_release(&text);
 }
 
 static bool ends_soon(pthread_t thread)

@@ -7,7 +7,7 @@
 #include "fuse/cli/command/files.h"
 #include "fuse/virtual/control/lock_text.h"
 #include "fuse/cli/command/json_layout.h"
-#include "fuse/cli/command/old_texts.h"
+#include "fuse/cli/command/text_rows.h"
 
 static void print_bytes(struct bytes text, FILE *to) { fwrite(text.data, 1, text.len, to); }
 
@@ -30,20 +30,8 @@ static void print_lines(json_t *value, void (*layout)(const json_t *, struct buf
     json_decref(value);
 }
 
-/* Returns NULL if the file cannot be read. */
-static json_t *try_json(const char *mount, const char *name)
-{
-    struct buf text = {0};
-    json_t *value = reply_read(mount, name, &text) ? NULL : json_parse(buf_bytes(&text));
-    buf_release(&text);
-    return value;
-}
-
-/* The mount or the cluster is of an older release, the credential may read only the text, or the JSON is too long. */
-static bool needs_text(int number)
-{
-    return number == ENOENT || number == EOPNOTSUPP || number == EPERM || number == EFBIG;
-}
+/* True if the credential may read only the text, or if the JSON is too long. */
+static bool needs_text(int number) { return number == EPERM || number == EFBIG; }
 
 /* ---- nodes, shards, moves ---- */
 
@@ -52,7 +40,7 @@ static json_t *rows_from_text(const char *mount, const char *name, int *code)
     struct buf text = {0};
     if (*code != COMMAND_DOWN && !command_read_file(mount, name, &text))
         *code = COMMAND_DOWN;
-    json_t *rows = old_rows_json(name, buf_bytes(&text));
+    json_t *rows = text_rows_json(name, buf_bytes(&text));
     buf_release(&text);
     return rows;
 }
@@ -76,18 +64,6 @@ int command_rows(const struct invocation *in)
 
 /* ---- health ---- */
 
-json_t *command_health_json(const char *mount)
-{
-    struct buf text = {0};
-    json_t *health = try_json(mount, "json/health");
-    if (!health && reply_read(mount, "health", &text) == 0)
-        health = old_health_json(buf_bytes(&text));
-    int number = errno;
-    buf_release(&text);
-    errno = number;
-    return health;
-}
-
 static int code_of_health(struct bytes word)
 {
     if (bytes_eq(word, bytes_str("ok")))
@@ -97,10 +73,11 @@ static int code_of_health(struct bytes word)
 
 static json_t *health_or_complain(const char *mount)
 {
-    json_t *health = command_health_json(mount);
-    if (!health)
-        command_complain(mount, "health", errno);
-    return health ? health : old_health_json(BYTES_EMPTY);
+    json_t *health = reply_read_json(mount, "json/health");
+    if (health)
+        return health;
+    command_complain(mount, "health", errno);
+    return json_pack("{ss s{} s[] s{} s[] s[]}", "health", "", "groups", "why", "survives", "lost", "do");
 }
 
 int command_health(const struct invocation *in)
@@ -137,19 +114,19 @@ static void put_rows_from_text(const char *mount, const char *name, json_t *stat
         command_complain(mount, name, number);
     if (number && number != EPERM)
         *code = COMMAND_DOWN;
-    json_put(status, name, old_rows_json(name, buf_bytes(&text)));
+    json_put(status, name, text_rows_json(name, buf_bytes(&text)));
     buf_release(&text);
 }
 
 static int status_as_json(const char *mount)
 {
-    json_t *status = try_json(mount, "json/status");
+    json_t *status = reply_read_json(mount, "json/status");
     bool in_parts = !status;
     if (in_parts)
         status = health_or_complain(mount);
     int code = code_of_status(status);
     if (in_parts) {
-        json_t *state = try_json(mount, "json/state");
+        json_t *state = reply_read_json(mount, "json/state");
         json_object_update_missing(status, state);
         json_decref(state);
         put_rows_from_text(mount, "nodes", status, &code);
@@ -163,7 +140,7 @@ static int status_as_json(const char *mount)
 static bool read_problems(const char *mount, bool verbose, struct buf *out)
 {
     struct problems list = {0};
-    json_t *state = try_json(mount, "json/state");
+    json_t *state = reply_read_json(mount, "json/state");
     if (!state)
         return false;
     problems_from_json(state, &list);
@@ -174,10 +151,10 @@ static bool read_problems(const char *mount, bool verbose, struct buf *out)
     return true;
 }
 
-/* An old mount would wait for the controller, and a refused credential gets no page. */
+/* Prints why the mount is down, for a mount that gets no page, such as one whose credential is refused. */
 static bool explain_down(const char *mount)
 {
-    json_t *health = command_health_json(mount);
+    json_t *health = reply_read_json(mount, "json/health");
     const char *why = json_string_value(json_array_get(json_object_get(health, "why"), 0));
     bool down = why && code_of_status(health) == COMMAND_DOWN;
     if (down)
@@ -186,32 +163,20 @@ static bool explain_down(const char *mount)
     return down;
 }
 
-/* Returns an errno. A mount before 0.15.0 has the details in `status`. */
-static int read_page(const char *mount, bool verbose, struct buf *out)
-{
-    int number = verbose ? reply_read(mount, "details", out) : ENOENT;
-    return number == ENOENT ? reply_read(mount, "status", out) : number;
-}
-
 int command_status(const struct invocation *in)
 {
     if (in->json)
         return status_as_json(in->mount);
     struct buf text = {0};
-    bool old_mount = reply_read(in->mount, "json", &text) == ENOENT;
-    if (old_mount && explain_down(in->mount)) {
-        buf_release(&text);
-        return COMMAND_DOWN;
-    }
     bool verbose = in->given & ARG_VERBOSE;
-    int number = read_page(in->mount, verbose, &text);
+    int number = reply_read(in->mount, verbose ? "details" : "status", &text);
     if (number == EPERM && read_problems(in->mount, verbose, &text))
         number = 0;
     if (number && !explain_down(in->mount))
         command_complain(in->mount, "status", number);
     print_bytes(buf_bytes(&text), stdout);
     buf_release(&text);
-    json_t *health = number ? NULL : command_health_json(in->mount);
+    json_t *health = number ? NULL : reply_read_json(in->mount, "json/health");
     int code = code_of_status(health);
     json_decref(health);
     return code;

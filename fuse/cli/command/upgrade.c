@@ -170,8 +170,8 @@ static const char *sentence_of(int number)
     switch (number) {
     case ENOENT:
     case ECONNREFUSED:
-        return "not upgraded: it needs a remount. It is of a release before 0.8.0, has ended, has lost its socket, or "
-               "was started in another container; see rgkv-upgrade(7)";
+        return "not upgraded: it needs a remount. It is too old, has ended, has lost its socket, or was started in "
+               "another container; see rgkv-upgrade(7)";
     case EACCES:
         return "not upgraded: only root and the mount's owner may upgrade it";
     case EPERM:

@@ -107,13 +107,12 @@ static int start(const struct invocation *in)
     return code;
 }
 
-/* Returns the exit code: `code` if no file is damaged, or COMMAND_DOWN if a `required` list cannot be read. Mounts
- * before 0.15.0 have no list. */
+/* Returns the exit code: `code` if no file is damaged, or COMMAND_DOWN if a `required` list cannot be read. */
 static int report_damaged_files(const char *mount, int code, bool required)
 {
     struct buf list = {0};
     int number = reply_read(mount, "damaged", &list);
-    if (number && number != ENOENT && required) {
+    if (number && required) {
         command_complain(mount, "damaged", number);
         code = code ? code : COMMAND_DOWN;
     } else if (!number && list.len) {
@@ -139,7 +138,6 @@ static bool repair_goes_on(void *arg, struct bytes state, int number)
     struct wait *w = arg;
     if (!has_repair(state, "running"))
         return false;
-    /* Controllers before 0.14.0 print no `step` field, so a waiting repair is recognized by its message text. */
     if (reply_line(state, "step", "verifies").len) {
         progress_bar_draw(&w->bar, "the other members are verified first", NULL);
     } else if (!memmem(state.data, state.len, WAITS, strlen(WAITS))) {

@@ -41,9 +41,6 @@ static int complain(const char *path, const char *sentence, int code)
 static int fail(const struct watch_command *w, int number)
 {
     switch (number) {
-    case EOPNOTSUPP:
-        return complain(w->path, "watches need all nodes on release 0.8.0 or later: see rgkvfs status",
-                        COMMAND_REFUSED);
     case ERANGE:
         return complain(w->path,
                         "the watch cannot resume: the cluster does not have the changes of this path after that "
@@ -138,12 +135,8 @@ static int open_watch(struct watch_command *w)
         return complain(w->path, "the working directory was renamed: change to it again", COMMAND_REFUSED);
     buf_printf(&path, "%.*s", (int)w->mount_len, w->real);
     int code = COMMAND_OK;
-    if (command_mount_check(buf_string(&path), &why))
+    if (command_mount_check(buf_string(&path), &why) || !reply_begin(buf_string(&path), &why))
         code = complain(w->path, buf_string(&why), COMMAND_WRONG);
-    if (!code && reply_probe(buf_string(&path), "watch") == ENOENT)
-        code = complain(w->path, "the mount is of an older release: run rgkvfs upgrade", COMMAND_REFUSED);
-    if (!code)
-        reply_adopt_timeout(buf_string(&path));
     if (!code && open_first(w))
         code = fail(w, errno);
     buf_release(&path);

@@ -58,15 +58,11 @@ static enum rgkv_err ask_leader(struct direct *d, enum direct_form form)
     enum rgkv_err err = ask(d, CLIENT_VIEW, 0, 0);
     if (err)
         return err;
-    bool has_json = client_view(net_client_engine(d->cluster.client))->format >= FORMAT_REPORTS;
-    if (!is_page(form) && !has_json)
-        return FAILURE(&d->text, RGKV_INVALID, "without a mount this needs release %s on every node",
-                       FORMAT_RELEASE(FORMAT_REPORTS));
     if (form != DIRECT_STATE) {
         uint64_t page = form == DIRECT_OVERVIEW ? CTRL_READ_OVERVIEW : 0;
         err = is_page(form) ? ask(d, CLIENT_READ, CTRL_READ_STATUS, page | CTRL_READ_DIRECTORIES)
                             : ask(d, CLIENT_READ, CTRL_READ_JSON, STATUS_JSON_ALL_MOVES | CTRL_READ_DIRECTORIES);
-        if (!has_json || (err != RGKV_NOT_PERMITTED && err != RGKV_TOO_LARGE))
+        if (err != RGKV_NOT_PERMITTED && err != RGKV_TOO_LARGE)
             return err;
     }
     err = ask(d, CLIENT_READ, CTRL_READ_JSON, STATUS_JSON_STATE | CTRL_READ_DIRECTORIES);

@@ -46,7 +46,7 @@ static bool consider(const struct mount_entry *e, bool needs_all_files, struct c
         return false;
     if (!o.cluster) {
         quote_name(cause, bytes_str(e->path));
-        buf_printf(cause, " is of an older release, and does not name its cluster");
+        buf_printf(cause, " does not name its cluster");
         return false;
     }
     if (c->path[0] && (o.cluster != c->origin.cluster || !is_same_key(o.key, c->origin.key))) {

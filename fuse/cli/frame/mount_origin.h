@@ -6,8 +6,8 @@
 
 struct mount_origin {
     struct target target;     /* Its key is one that this process can try. */
-    char key[KEY_PATH_BYTES]; /* The mount's own. "": the mount is of an older release. */
-    uint64_t cluster;         /* 0: the mount is of an older release, or has never reached its cluster. */
+    char key[KEY_PATH_BYTES]; /* The mount's own. */
+    uint64_t cluster;         /* 0: the mount has never reached its cluster. */
     bool has_prefix;          /* It shows one directory, such as a volume. */
     bool is_read_only;        /* It has the option ro or ctrl=ro, so its control files take no commands. */
     bool has_embedded_node;   /* It runs the node of a private store. */

@@ -6,13 +6,14 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/format.h"
+#include "base/quote.h"
 #include "fuse/cli/frame/patience.h"
 #include "fuse/core/state/errlog.h"
 #include "fuse/virtual/control/reasons.h"
 
 #define POLL_US 200000u
 #define BLOCK_BYTES 16384u
-#define EXACT_EINTR_RELEASE "0.4.1" /* An older mount replies EINTR also for a change that it has sent. */
 
 struct path {
     char text[PATH_MAX + 1]; /* So that a truncated path fails with ENAMETOOLONG. */
@@ -79,6 +80,16 @@ int reply_read_unlimited(const char *mount, const char *name, struct buf *out)
     return read_file(path_of(mount, name).text, NULL, out);
 }
 
+json_t *reply_read_json(const char *mount, const char *name)
+{
+    struct buf text = {0};
+    int number = reply_read(mount, name, &text);
+    json_t *value = number ? NULL : json_parse(buf_bytes(&text));
+    buf_release(&text);
+    errno = number || value ? number : EPROTO;
+    return value;
+}
+
 static uint64_t read_number(const char *mount, const char *name, const char *field)
 {
     struct buf text = {0};
@@ -88,7 +99,22 @@ static uint64_t read_number(const char *mount, const char *name, const char *fie
     return number;
 }
 
-void reply_adopt_timeout(const char *mount) { patience_extend(read_number(mount, "mount/options", "timeout")); }
+/* A mount that does not answer is not asked twice. The command's own calls then report the failure. */
+bool reply_begin(const char *mount, struct buf *why)
+{
+    struct buf version = {0};
+    bool answers = !reply_read(mount, "version", &version);
+    bool is_too_old = answers && !reply_version_is_since(buf_string(&version), FLOOR_RELEASE);
+    buf_release(&version);
+    if (is_too_old) {
+        buf_printf(why, "the mount at ");
+        quote_name(why, bytes_str(mount));
+        buf_printf(why, " runs a release before %s: unmount it, and mount it again", FLOOR_RELEASE);
+    } else if (answers) {
+        patience_extend(read_number(mount, "mount/options", "timeout"));
+    }
+    return !is_too_old;
+}
 
 int reply_await(const char *mount, const char *name, bool (*goes_on)(void *arg, struct bytes text, int number),
                 void *arg, struct buf *text)
@@ -175,14 +201,14 @@ static bool find_new_lines(const struct error_log *before, const struct error_lo
     return tail.len || (lines < ERRLOG_LINES_MAX && after->failures - before->failures <= failures);
 }
 
-/* A line has the time, the operation, the path, the errno and the sentence. All releases write this form. */
+/* A line has the time, the operation, the path, the errno and the sentence. */
 void reply_find_reasons(const struct error_log *before, const struct error_log *after, struct logged_call call,
                         struct buf *out)
 {
     char fields[256];
     struct bytes lines;
     size_t start = out->len, found = 0;
-    const char *kind = call.number ? strerrorname_np(call.number) : ERRLOG_WARNING;
+    const char *kind = strerrorname_np(call.number);
     snprintf(fields, sizeof fields, " %s /.ctrl/%s %s ", call.op, call.name, kind ? kind : "-");
     bool is_complete = find_new_lines(before, after, &lines);
     for (struct bytes line; (line = bytes_take_word(&lines, "\n")).len;) {
@@ -193,7 +219,7 @@ void reply_find_reasons(const struct error_log *before, const struct error_log *
         buf_put_u8(out, '\n');
         found++;
     }
-    if (call.number && (found > 1 || !is_complete))
+    if (found > 1 || !is_complete)
         out->len = start;
 }
 
@@ -202,15 +228,6 @@ void reply_find_reasons(const struct error_log *before, const struct error_log *
 bool reply_version_is_since(const char *version, const char *release)
 {
     return strverscmp(version + strcspn(version, "0123456789"), release) >= 0;
-}
-
-static bool is_since(const char *mount, const char *release)
-{
-    struct buf text = {0};
-    (void)reply_read(mount, "version", &text);
-    bool is_newer = reply_version_is_since(buf_string(&text), release);
-    buf_release(&text);
-    return is_newer;
 }
 
 static void read_own_reasons(int fd, struct buf *out)
@@ -238,22 +255,16 @@ void reply_explain_silence(int number, struct buf *reason)
 struct written reply_ask(const char *mount, const char *name, struct bytes text, struct buf *answer)
 {
     struct patience p;
-    bool has_own = is_since(mount, REASONS_RELEASE);
     struct error_log before = reply_mark_log(mount);
-    int fd = reply_open(mount, name, has_own ? O_RDWR : O_WRONLY);
+    int fd = reply_open(mount, name, O_RDWR);
     struct written w = {.number = fd < 0 ? errno : 0, .opened = fd >= 0};
     if (w.opened) {
         patience_begin(&p, PATIENCE_CHANGES);
         w.number = patience_end(&p, write(fd, text.data, text.len) < 0 ? errno : 0);
-        if (p.expired && w.number == EHOSTDOWN && !is_since(mount, EXACT_EINTR_RELEASE))
-            w.number = ETIMEDOUT;
-    }
-    if (!w.opened)
-        reply_read_reasons(mount, &before, (struct logged_call){"ctrl-open", name, w.number}, &w.reasons);
-    else if (has_own)
         read_own_reasons(fd, &w.reasons);
-    else
-        reply_read_reasons(mount, &before, (struct logged_call){"ctrl-write", name, w.number}, &w.reasons);
+    } else {
+        reply_read_reasons(mount, &before, (struct logged_call){"ctrl-open", name, w.number}, &w.reasons);
+    }
     if (answer && !w.number) {
         patience_begin(&p, PATIENCE_READS);
         w.number = patience_end(&p, read_to_end(fd, &p, answer));

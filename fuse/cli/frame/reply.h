@@ -4,15 +4,18 @@
 #ifndef RGKV_FUSE_FRAME_REPLY_H
 #define RGKV_FUSE_FRAME_REPLY_H
 
-#include "base/bytes.h"
+#include "base/json.h"
 
+/* Prepares for the calls on a mount: a longer `timeout=` of the mount raises the time limit. Returns false, with a
+ * sentence, if the mount's release is older than FLOOR_RELEASE, because its control files could be misread. */
+MUST_USE bool reply_begin(const char *mount, struct buf *why);
 /* Returns a descriptor, or -1 with errno. Each call on it needs its own patience_begin(). */
 int reply_open(const char *mount, const char *name, int flags);
 int reply_probe(const char *mount, const char *name); /* Returns 0 if the file exists, or an errno. */
 /* Appends the content of the file. Returns 0 or an errno, which it also leaves in `errno`. */
 int reply_read(const char *mount, const char *name, struct buf *out);
 int reply_read_unlimited(const char *mount, const char *name, struct buf *out); /* For a file that waits by design. */
-void reply_adopt_timeout(const char *mount); /* A mount with a longer `timeout=` raises the time limit. */
+json_t *reply_read_json(const char *mount, const char *name);                   /* Returns NULL and sets `errno`. */
 /* Reads the file into `text` again and again, while `goes_on` returns true. `number` and the result are those of the
  * last reply_read(). */
 int reply_await(const char *mount, const char *name, bool (*goes_on)(void *arg, struct bytes text, int number),
@@ -56,7 +59,7 @@ struct error_log {
     uint64_t failures; /* The mount's count of all failures so far. */
 };
 
-/* A call on a control file, such as "ctrl-write" on "join". `number` is its errno, or 0. */
+/* A failed call on a control file, such as "ctrl-open" on "join". `number` is its errno. */
 struct logged_call {
     const char *op, *name;
     int number;
@@ -66,7 +69,7 @@ struct error_log reply_mark_log(const char *mount); /* Precedes the call. The ca
 /* Follows the call, and appends what reply_find_reasons() finds. */
 void reply_read_reasons(const char *mount, const struct error_log *before, struct logged_call call, struct buf *out);
 /* Appends the sentence of a failed call, with a newline. It appends nothing if the line could be another program's:
- * two lines fit, or lines were lost in between. For a success it appends the new warnings about the file. Pure. */
+ * two lines fit, or lines were lost in between. Pure. */
 void reply_find_reasons(const struct error_log *before, const struct error_log *after, struct logged_call call,
                         struct buf *out);
 

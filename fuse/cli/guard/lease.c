@@ -18,9 +18,10 @@ static struct lease parse(const char *text, uint64_t started_us)
 {
     static const char leased[] = "leased ";
     static const char *const names[] = {
-        [LEASE_UNLOCKED] = "unlocked",         [LEASE_LOST] = "lost",
-        [LEASE_LOCAL_FILE] = "local",          [LEASE_LOCAL_OPTION] = "local option",
-        [LEASE_LOCAL_FORMAT] = "local format",
+        [LEASE_UNLOCKED] = "unlocked",
+        [LEASE_LOST] = "lost",
+        [LEASE_LOCAL_FILE] = "local",
+        [LEASE_LOCAL_OPTION] = "local option",
     };
     if (!strncmp(text, leased, strlen(leased))) {
         uint64_t age_ms = strtoull(text + strlen(leased), NULL, 10);

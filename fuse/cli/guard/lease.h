@@ -12,8 +12,7 @@ enum lease_state {
     LEASE_LOST,
     LEASE_LOCAL_FILE,   /* The file was removed, or locked before the upgrade of the cluster. */
     LEASE_LOCAL_OPTION, /* -o locks=local */
-    LEASE_LOCAL_FORMAT, /* The cluster does not have FORMAT_LOCKS yet. */
-    LEASE_UNSUPPORTED,  /* The file system is an older rgkvfs, or another one. */
+    LEASE_UNSUPPORTED,  /* The file is on another file system. */
     LEASE_NO_MOUNT,     /* The mount has ended. */
     LEASE_UNKNOWN,      /* The query failed for another reason. */
 };

@@ -41,10 +41,8 @@ static void refuse_if_local(const struct invocation *a, enum lease_state state)
 {
     if (state == LEASE_LOCAL_OPTION)
         refuse(a, "the mount has the option locks=local");
-    if (state == LEASE_LOCAL_FORMAT)
-        refuse(a, "some nodes are not upgraded yet; rgkvfs status names them");
     if (state == LEASE_UNSUPPORTED)
-        refuse(a, "it is not a file of an rgkvfs mount of release 0.8.0 or later");
+        refuse(a, "it is not a file of an rgkvfs mount");
 }
 
 /* Before FILE is created: the usual cause is a mount point on which nothing is mounted. */

@@ -22,9 +22,7 @@ static enum rgkv_err make_private_directory(struct cluster *c, const char *name,
 {
     struct buf room = {0};
     const struct volume_directory dir = {.mode = 0755, .is_private = true};
-    enum rgkv_err err = private_prepare(c, name, why);
-    if (!err)
-        err = store_change(c, volume_directory_request(&dir, bytes_str(name), &room), why);
+    enum rgkv_err err = store_change(c, volume_directory_request(&dir, bytes_str(name), &room), why);
     buf_release(&room);
     /* A scheduled snapshot would hold the extracted data for as long as the schedule keeps it. */
     return err ? err : registry_set_options(c, name, &(struct spec){.snapshots = SPEC_SNAPSHOTS_OFF}, why);

@@ -292,8 +292,8 @@ enum rgkv_err restore_run(struct cluster *c, const struct restore_job *job, stru
     if (net_client_has_own_key(c->client))
         return FAILURE(why, RGKV_NOT_PERMITTED,
                        "limits and options need the cluster secret: run the restore on a node");
-    enum rgkv_err err = cluster_check_format(c, FORMAT_RESTORES, "restores", why);
-    if (err || (err = private_mounts_enter(why)))
+    enum rgkv_err err = private_mounts_enter(why);
+    if (err)
         return err;
     if (!run_is_rehearsal(&r))
         discard_dead_rehearsal(c, job);

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <unistd.h>
 
-#include "base/format.h"
 #include "loop/clock.h"
 
 /* The list of keys without the tokens that have ended. */
@@ -23,9 +22,6 @@ static bool is_present_secret(const struct access_list *list, const struct key_t
 
 static enum rgkv_err load(struct cluster *c, const struct key_text *key, struct listing *l, struct buf *why)
 {
-    if (c->view.format < FORMAT_MACHINES)
-        return FAILURE(why, RGKV_NOT_PERMITTED,
-                       "tokens need this release on all nodes: rgkvfs status names the others");
     enum rgkv_err err = cluster_ask_kv(c, access_touch(), why);
     l->now = (struct token_time){c->reply.shard_time_s, clock_wall_us() / 1000000};
     if (!err)

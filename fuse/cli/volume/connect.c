@@ -13,11 +13,6 @@
 
 static void explain_refusal(const struct mount_origin *o, struct buf *why)
 {
-    if (!o->key[0]) {
-        buf_printf(why, "\nthe mount is of an older release, and does not name its key: run rgkvfs upgrade, or set "
-                        "RGKVFS_KEY");
-        return;
-    }
     buf_printf(why, "\nthis command needs the mount's key ");
     quote_name(why, bytes_str(o->key));
     buf_printf(why, ": run it as the owner of that file, or set RGKVFS_KEY");
@@ -57,12 +52,9 @@ static enum rgkv_err connect_like_plugin(struct verb_call *call, struct buf *why
 enum rgkv_err verb_connect(struct verb_call *call, struct buf *why)
 {
     char found[PATH_MAX];
-    enum rgkv_err err;
     if (call->in.mount)
-        err = connect_like(call->in.mount, call, why);
-    else if (!command_mount_any())
-        err = connect_like_plugin(call, why);
-    else
-        err = cluster_mount_find(found, false, why) ? connect_like(found, call, why) : RGKV_INVALID;
-    return err ? err : cluster_check_format(&call->cluster, FORMAT_VOLUMES, "volumes", why);
+        return connect_like(call->in.mount, call, why);
+    if (!command_mount_any())
+        return connect_like_plugin(call, why);
+    return cluster_mount_find(found, false, why) ? connect_like(found, call, why) : RGKV_INVALID;
 }

@@ -3,7 +3,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "base/format.h"
 #include "fuse/host/local.h"
 #include "fuse/host/target.h"
 
@@ -97,7 +96,5 @@ enum rgkv_err settings_connect(struct cluster *c, uint64_t timeout_us, struct bu
     struct settings s;
     *c = (struct cluster){0};
     enum rgkv_err err = settings_load(&s, why);
-    if (!err)
-        err = cluster_open_within(c, &s.controllers, s.key[0] ? s.key : NULL, timeout_us, why);
-    return err ? err : cluster_check_format(c, FORMAT_VOLUMES, "volumes", why);
+    return err ? err : cluster_open_within(c, &s.controllers, s.key[0] ? s.key : NULL, timeout_us, why);
 }

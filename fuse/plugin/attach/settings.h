@@ -19,7 +19,7 @@ MUST_USE enum rgkv_err settings_store(const char *controllers, const char *optio
 /* Like settings_store(), but only for this process and its forks, and only once. The stored settings stay. INVALID. */
 MUST_USE enum rgkv_err settings_override(const char *controllers, const char *options, struct buf *why);
 MUST_USE enum rgkv_err settings_load(struct settings *ret_s, struct buf *why); /* INVALID: no cluster is known. */
-/* Connects as cluster_open_within() does, and checks the format. */
+/* Connects as cluster_open_within() does. */
 MUST_USE enum rgkv_err settings_connect(struct cluster *c, uint64_t timeout_us, struct buf *why);
 /* Appends the mount options of a volume: first the user's `options`, and then those that the plug-in needs. */
 void settings_print_options(const char *options, const char *name, bool shared, unsigned wait_s, struct buf *out);

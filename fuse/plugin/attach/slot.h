@@ -13,7 +13,7 @@
  * A slot has the name of its volume. A shared volume can have a second one, the *writer's slot* VOLUME:writer, whose
  * mount owns the volume (kubernetes/writer.h).
  *
- * A supervisor outlives upgrades of the plug-in, so all releases must understand each other here. */
+ * A supervisor outlives upgrades of the plug-in, even several of them, so the meaning of these files never changes. */
 #ifndef RGKV_FUSE_PLUGIN_ATTACH_SLOT_H
 #define RGKV_FUSE_PLUGIN_ATTACH_SLOT_H
 

@@ -330,7 +330,7 @@ static bool knows_release(const struct slot *s)
     return knows;
 }
 
-/* The supervisor is of release 0.12.0, or has no mount. */
+/* Releases a slot whose file `mount` is missing, or does not say that the supervisor takes the file `release`. */
 static bool release_by_signal(const struct slot *s)
 {
     if (umount2(s->mountpoint.text, UMOUNT_NOFOLLOW) && errno == EBUSY)

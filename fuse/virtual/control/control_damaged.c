@@ -1,5 +1,4 @@
 /* /.ctrl/damaged. A short list would pass for good news, so a read fails if any request fails. */
-#include "base/format.h"
 #include "client/damage_list/damage_list.h"
 #include "fuse/core/call/root.h"
 #include "fuse/virtual/control/control.h"
@@ -63,11 +62,10 @@ static void start_search(struct call *call)
     request_next(c);
 }
 
-/* Before FORMAT_MENDING no row counts as lost. */
 static bool has_nothing_to_lose(const struct mount *m)
 {
     const struct ctrl_view *v = client_view(net_client_engine(m->client));
-    return v && (v->format < FORMAT_MENDING || !v->n_groups);
+    return v && !v->n_groups;
 }
 
 void control_damaged_read(struct mount *m, fuse_req_t req, struct buf *text, size_t size, off_t off)

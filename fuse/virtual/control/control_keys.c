@@ -67,7 +67,7 @@ static void serve(struct keys_call *c, struct bytes text)
     call_reply_data(&c->call, bytes_first(bytes_from(text, from), MIN(c->size, text.len - from)));
 }
 
-/* An older release has accepted any bytes in a path. */
+/* Serves the list with its lines quoted, because a stored path may contain any bytes. */
 static void serve_list(struct keys_call *c, struct bytes list)
 {
     struct buf text = {0};
@@ -151,7 +151,6 @@ static void dir_replied(struct call *call, const struct client_effect *e)
 
 static void invite_written(struct keys_call *c)
 {
-    struct mount *m = c->call.m;
     struct key_text t;
     struct buf text = {0}, why = {0};
     if (make_file(c, &t, &why)) {
@@ -163,7 +162,7 @@ static void invite_written(struct keys_call *c)
     buf_release(&text);
     buf_release(&why);
     c->dir.step = KEY_DIR_DONE;
-    if (c->invited.path[0] && client_view(net_client_engine(m->client))->format >= FORMAT_INODES)
+    if (c->invited.path[0])
         key_dir_init(&c->dir, &c->invited, NULL);
     find_dir(c);
 }

@@ -6,16 +6,12 @@
  * until all shards have barred their epoch (kv/lock/fence.h). */
 #include <inttypes.h>
 
-#include "base/format.h"
 #include "fuse/core/call/later.h"
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/control/lock_text.h"
 
 #define GROUP_US 3000000u /* A group that is silent for so long is skipped. */
 #define LIST_AGAIN_MS 50u
-
-static const char old_format[] =
-    "locks hold only within each mount until all nodes are upgraded; .ctrl/status names those that are not";
 
 struct locks_call {
     struct call call;
@@ -136,7 +132,7 @@ static void request_page(struct locks_call *c)
         return;
     }
     q.data = buf_bytes(&data);
-    q.flags = call_format(&c->call) >= FORMAT_WATCHES ? KV_LIFETIMES : 0;
+    q.flags = KV_LIFETIMES;
     send_request(c, &q, page_replied);
     buf_release(&data);
 }
@@ -175,9 +171,7 @@ static void serve_list(struct locks_call *c)
     struct buf notes = {0};
     for (unsigned i = 0; i < c->n_silent; i++)
         buf_printf(&notes, LOCK_NOTE_INCOMPLETE "group %" PRIu64 " does not answer\n", c->silent[i]);
-    if (call_format(&c->call) < FORMAT_LOCKS)
-        buf_printf(&notes, "local: %s\n", old_format);
-    else if (c->call.m->options->locks_local)
+    if (c->call.m->options->locks_local)
         buf_printf(&notes, "local: this mount has the option locks=local, so its own locks are not listed\n");
     buf_clear(c->read.text);
     (c->read.json ? lock_json_print : lock_text_print)(buf_bytes(&c->scan.entries), c->call.m->nshards,
@@ -195,8 +189,6 @@ void control_locks_read(struct mount *m, fuse_req_t req, bool json, struct buf *
     c->read.offset = (uint64_t)off;
     if (off && text->len)
         serve(c);
-    else if (call_format(&c->call) < FORMAT_LOCKS)
-        serve_list(c);
     else
         start_scan(c, serve_list);
 }
@@ -296,8 +288,6 @@ void control_locks_write(struct mount *m, fuse_req_t req, struct bytes text)
     enum rgkv_err err = lock_text_parse_end(text, &c->end.name, &why);
     if (err)
         call_refuse(&c->call, err, buf_string(&why));
-    else if (call_format(&c->call) < FORMAT_LOCKS)
-        call_refuse(&c->call, RGKV_NOT_PERMITTED, old_format);
     else
         start_scan(c, find_mount);
     buf_release(&why);

@@ -116,8 +116,6 @@ static void add_own_problems(const struct mount *m, json_t *state)
         health_report_add_own(m, &list);
     if (list.n > before)
         problems_to_json(&list, state);
-    else if (!json_object_get(state, "warnings")) /* The controller's release is older than 0.13.0. */
-        warnings_to_json(&list, state);
     problems_release(&list);
 }
 
@@ -244,8 +242,6 @@ void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, uint32_t 
     else if (c->kind == CONTROL_JSON_SNAPSHOTS)
         call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_READ, .read = CTRL_READ_SNAPSHOTS},
                      snapshots_replied);
-    else if (call_format(&c->call) < FORMAT_REPORTS)
-        call_reply_errno(&c->call, EOPNOTSUPP);
     else
         read_json(c);
 }

@@ -1,6 +1,5 @@
 /* /.ctrl/volumes. A read lists the top-level directories, group by group. A write of `end NAME` takes a volume from its
  * owner. */
-#include "base/format.h"
 #include "base/quote.h"
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/control/reasons.h"
@@ -110,8 +109,6 @@ void control_volumes_read(struct mount *m, fuse_req_t req, bool json, struct buf
     c->offset = (uint64_t)off;
     if (off && text->len) {
         serve(c);
-    } else if (call_format(&c->call) < FORMAT_VOLUMES) {
-        call_refuse(&c->call, RGKV_NOT_PERMITTED, VOLUMES_NEED_UPGRADE);
     } else {
         volume_list_init(&c->list, m->nshards);
         request_page(c);
@@ -168,8 +165,6 @@ void control_volumes_write(struct mount *m, fuse_req_t req, struct bytes text, s
     enum rgkv_err err = volume_text_parse_end(text, &c->name, &why);
     if (err)
         reasons_refuse(reasons, &c->call, err, buf_string(&why));
-    else if (call_format(&c->call) < FORMAT_VOLUMES)
-        reasons_refuse(reasons, &c->call, RGKV_NOT_PERMITTED, VOLUMES_NEED_UPGRADE);
     else
         send_end(c);
     buf_release(&why);

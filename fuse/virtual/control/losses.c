@@ -106,7 +106,7 @@ void losses_poll(struct losses *l)
 {
     const struct ctrl_view *v = client_view(net_client_engine(l->m->client));
     uint64_t now = mount_now_us(l->m);
-    if (!v || v->format < FORMAT_BOOT_EPOCHS || l->in_flight || l->refused || now < l->next_us)
+    if (!v || l->in_flight || l->refused || now < l->next_us)
         return;
     l->next_us = now + POLL_US;
     l->in_flight = true;

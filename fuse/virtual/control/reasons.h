@@ -6,7 +6,6 @@
 #include "base/bytes.h"
 
 #define REASONS_OFFSET (INT64_C(1) << 62) /* A read at this offset returns them. */
-#define REASONS_RELEASE "0.13.0"          /* Older mounts treat that offset like any other. */
 
 struct call;
 

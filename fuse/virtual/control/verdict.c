@@ -27,7 +27,7 @@ void verdict_poll(struct verdict *v)
 {
     const struct ctrl_view *view = client_view(net_client_engine(v->m->client));
     uint64_t now_us = mount_now_us(v->m);
-    if (!view || view->format < FORMAT_REPORTS || v->in_flight || now_us < v->next_us)
+    if (!view || v->in_flight || now_us < v->next_us)
         return;
     v->next_us = now_us + POLL_US;
     v->in_flight = true;

@@ -4,7 +4,6 @@
 
 #include "client/volume_list/volume_list.h"
 
-#define VOLUMES_NEED_UPGRADE "volumes work when all nodes are upgraded; rgkvfs status names those that are not"
 
 /* Appends a line for each directory, and then a note after "# " for each group that does not answer. */
 void volume_text_print(const struct volume_list *l, struct buf *out);

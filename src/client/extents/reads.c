@@ -109,7 +109,7 @@ static void plan_read(struct client *c, struct request *r, struct mapped_read *r
 static struct group *group_with_maps(struct client *c, const struct request *r)
 {
     const struct extent_reads *x = &c->extents;
-    if (!x->options.is_allowed || x->options.cache_bytes < EXTENT_CACHE_SIZE_MIN || c->view.format < FORMAT_EXTENTS)
+    if (!x->options.is_allowed || x->options.cache_bytes < EXTENT_CACHE_SIZE_MIN)
         return NULL;
     if (r->state != REQUEST_READY || !kv_is_local_read(&r->kv) || c->now_us < x->record.paused_until_us)
         return NULL;

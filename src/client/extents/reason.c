@@ -46,8 +46,6 @@ const char *client_extent_reason(const struct client *c, struct local_member mem
 {
     const struct extent_reads *x = &c->extents;
     const struct kv_local_read *local = &x->large_read.local;
-    if (c->view.format < (local->token ? FORMAT_EXTENTS : FORMAT_LOCAL_FILES))
-        return "old_cluster: the cluster's data format has no extent reads for this kind of mount. Upgrade all nodes";
     if (x->options.cache_bytes < EXTENT_CACHE_SIZE_MIN)
         return "small_cache: cache_size is below 512K";
     if (!local->token && !local->version)

@@ -83,7 +83,7 @@ static void take_state(struct recover_census *c, struct recover_machine *m, stru
 static void take_account(struct recover_census *c, struct recover_machine *m, struct bytes text)
 {
     json_t *account = json_parse(text), *hosts = json_object_get(account, "hosts");
-    m->knows_recover = json_get_count(account, "format") >= FORMAT_GUIDED;
+    m->has_account = json_is_object(account);
     for (void *at = json_object_iter(hosts); at; at = json_object_iter_next(hosts, at)) {
         struct recover_machine *named = recover_census_add(c, json_object_iter_key(at));
         if (named && !named->host[0])
@@ -106,7 +106,7 @@ void recover_census_add_reply(struct recover_census *c, const char *addr, uint64
     m->replied_us = now_us;
     if (node_state_decode(text, &s))
         take_state(c, m, s);
-    else if (!m->knows_recover)
+    else if (!m->has_account)
         take_account(c, m, text);
 }
 

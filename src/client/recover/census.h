@@ -9,7 +9,7 @@ struct recover_machine {
     char addr[ADDR_BYTES_MAX];
     char host[HOST_BYTES_MAX]; /* "": unknown. */
     bool has_answered;         /* At any time. Such a machine is never given up. */
-    bool knows_recover;        /* Its release understands MSG_RECOVER. */
+    bool has_account;          /* It has sent its account for a roll call. */
     bool is_named;             /* The user has named it. */
     bool is_mentioned;         /* A node of the cluster lists this address, or answers at it and at another. */
     bool is_first_contact;     /* The command was given its address, and has not learned it from a reply. */

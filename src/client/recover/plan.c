@@ -199,7 +199,7 @@ static enum recover_verdict judge(const struct recover_census *c, struct group_r
     if (recover_census_group_works(c, g->gid, g->incarnation))
         return RECOVER_WORKS;
     for (struct copy_at at = {0}; recover_next_copy(c, g, &at);) {
-        if (at.machine->state.format < FORMAT_MENDING)
+        if (at.machine->state.format < FORMAT_FLOOR) /* Only a node of the previous release has such a manifest. */
             return blocked_by(g, at.machine, RECOVER_UNUSABLE);
         if (at.copy->is_starting && !at.copy->lacks_space)
             return blocked_by(g, at.machine, RECOVER_STARTS);

@@ -94,17 +94,11 @@ static void print_losses(const struct recover_census *c, const struct group_reco
 static void print_unusable(const struct recover_machine *m, struct buf *out)
 {
     print_around(" is down, and ", m, "", out);
-    if (m->knows_recover && !m->state.node)
+    if (!m->state.node)
         buf_printf(out, " has stopped answering. Run this command again.\n");
-    else if (!m->state.node)
-        buf_printf(out, " takes no orders. Install release %s or later there, and restart its node.\n",
-                   FORMAT_RELEASE(FORMAT_GUIDED));
     else
-        buf_printf(out,
-                   " has a data format from before release %s.\n  Stop all nodes of the group, and run on each: rgkvd "
-                   "--data /var/lib/rgkv --lost OTHER_ADDRESSES\n  Among those with an intact table, add --yes on "
-                   "the one whose copy reaches furthest.\n  Then start the nodes.\n",
-                   FORMAT_RELEASE(FORMAT_MENDING));
+        buf_printf(out, " has a data format from before release %s. Upgrade the nodes first: see rgkv-upgrade(7).\n",
+                   FLOOR_RELEASE);
 }
 
 static void print_no_copy(const struct recover_census *c, const struct group_recovery *g, struct buf *out)
@@ -180,15 +174,6 @@ void recover_plan_print_lost(const struct recover_census *c, const struct recove
             buf_printf(out, "%s%s", out->len > before ? "," : "", m->addr);
 }
 
-/* True if the cluster has not switched to the format that keeps old copies. */
-static bool may_have_old_release(const struct recover_census *c)
-{
-    ARRAY_FOR_EACH(const struct recover_machine, m, c->machines, c->n_machines)
-        if (m->state.format >= FORMAT_GUIDED)
-            return false;
-    return true;
-}
-
 static bool has_survivor(const struct recover_plan *p, const struct recover_machine *machine)
 {
     ARRAY_FOR_EACH(const struct group_recovery, g, p->groups, p->n)
@@ -223,9 +208,8 @@ void recover_plan_print(const struct recover_census *c, const struct recover_pla
         return;
     buf_printf(out, ".\n");
     print_return(c, p, out);
-    if (may_have_old_release(c))
-        buf_printf(out, "Install release %s on them before they return: an older release may delete their copies.\n",
-                   FORMAT_RELEASE(FORMAT_GUIDED));
+    buf_printf(out, "If they run a release before %s, upgrade them first, because this cluster refuses such nodes.\n",
+               FLOOR_RELEASE);
     buf_printf(out, "If you can start them now, or if only their network has failed, repair that instead.\n");
 }
 

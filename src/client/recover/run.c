@@ -28,12 +28,12 @@ static void send_step(struct recover_run *r, const struct recover_machine *to, s
     send(r, to, (struct msg){.kind = MSG_RECOVER, .cluster = step.step ? r->census.cluster : 0, .recover = step});
 }
 
-/* Asks each machine for its state. A node of an older release would close the connection at a MSG_RECOVER, so each node
- * is first asked for its account. */
+/* Asks each machine for its state. Each node is first asked for its account, because only the account of a controller
+ * has the host names of the unreachable machines. */
 static void ask_all(struct recover_run *r)
 {
     ARRAY_FOR_EACH(const struct recover_machine, m, r->census.machines, r->census.n_machines)
-        if (m->knows_recover)
+        if (m->has_account)
             send_step(r, m, (struct msg_recover){RECOVER_DESCRIBE});
         else
             send(r, m, (struct msg){.kind = MSG_CTRL_READ, .ctrl_read = {CTRL_READ_NODES, CTRL_READ_OWN_ACCOUNT}});

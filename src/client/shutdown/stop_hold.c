@@ -249,7 +249,7 @@ static void add_awaited(struct stop_hold *h, struct bytes name, const char *reas
 }
 
 /* True if node `i` is to be believed about the group's owners. A follower may lag, so it is believed only while no node
- * reports that it leads: during an election, or under a leader of an older release. */
+ * reports that it leads, as during an election. */
 static bool knows_best(const struct stop_hold *h, unsigned i, uint64_t gid, uint64_t now_us)
 {
     for (unsigned k = 0; k < h->roll_call.n_machines; k++)
@@ -258,7 +258,7 @@ static bool knows_best(const struct stop_hold *h, unsigned i, uint64_t gid, uint
     return true;
 }
 
-/* True if the owner's renewals go to a leader that this hold does not hear, or that runs an older release. */
+/* True if the owner's renewals go to a leader that this hold does not hear. */
 static bool is_blind(const struct stop_hold *h, const json_t *owner, uint64_t now_us)
 {
     const char *leader = json_string_value(json_object_get(owner, "leader"));
@@ -388,7 +388,7 @@ void stop_hold_print(const struct stop_hold *h, enum hold_verdict verdict, uint6
         buf_printf(out, "the node stops: the majority is lost already");
         break;
     case HOLD_NO_NODE:
-        buf_printf(out, "the node stops without waiting: it does not reply, or runs an older release");
+        buf_printf(out, "the node stops without waiting: it does not reply");
         break;
     case HOLD_EXPIRED:
         buf_printf(out, "the node stops after %u s%s%.*s", HOLD_BOUND_US / 1000000, len ? " of waiting for" : "", len,

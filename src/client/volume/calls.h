@@ -78,12 +78,6 @@ struct volume {
     uint8_t *out_block; /* The block's data to which the result of the last read points instead, or NULL. */
 };
 
-static inline bool cluster_has_format(const struct volume *v, enum format format)
-{
-    const struct ctrl_view *view = client_view(v->engine);
-    return view && view->format >= format;
-}
-
 /* ---- loads.c ----
  *
  * Each need_… function returns OK if memory has the data, PENDING while a load fetches it, or the load's error. */

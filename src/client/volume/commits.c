@@ -24,7 +24,7 @@ enum rgkv_err call_commit(struct volume *v, struct call *c, const struct change 
     struct queue_offer offer = {.change = *change, .file = describe(c->file), .writes_back = call_writes_back(c)};
     offer.change.now_ns = c->args.now_ns;
     offer.must_check = change->kind == CHANGE_CLONE;
-    if (offer.writes_back && cluster_has_format(v, FORMAT_RESERVES))
+    if (offer.writes_back)
         offer.change.flags |= CHANGE_WRITES_BACK;
     if (!change_valid(&offer.change))
         return RGKV_INVALID;

@@ -157,7 +157,6 @@ static enum rgkv_err commit_with_attrs(struct volume *v, struct call *c, struct 
     enum rgkv_err err = change.kind == CHANGE_SETATTR ? RGKV_OK : need_hole_map(v, c, &change);
     if (err || (err = need_rights(v, c, &change)) || (err = call_commit(v, c, &change)))
         return err;
-    change.flags = c->change.flags; /* The cluster's format may have changed while the store checked the change. */
     if (change.kind != CHANGE_SETATTR)
         allocation_apply(&v->memory, c->file, &change);
     s->mode = change.set & KV_SET_MODE ? mode : s->mode;
@@ -224,11 +223,11 @@ enum rgkv_err call_write(struct volume *v, struct call *c)
 }
 
 /* Without any flag the change has only times and modes. */
-static struct change allocation(const struct volume *v, const struct volume_call *args)
+static struct change allocation(const struct volume_call *args)
 {
     uint32_t flags =
         (args->flags & VOLUME_PUNCH ? CHANGE_PUNCHES : 0) | (args->flags & VOLUME_KEEP_SIZE ? 0 : CHANGE_GROWS);
-    flags |= args->flags & VOLUME_RESERVE && cluster_has_format(v, FORMAT_RESERVES) ? CHANGE_RESERVES : 0;
+    flags |= args->flags & VOLUME_RESERVE ? CHANGE_RESERVES : 0;
     if (!flags)
         return (struct change){.kind = CHANGE_ALLOCATE, .flags = CHANGE_GROWS};
     return (struct change){.kind = CHANGE_ALLOCATE, .flags = flags, .offset = args->offset, .length = args->length};
@@ -237,7 +236,7 @@ static struct change allocation(const struct volume *v, const struct volume_call
 enum rgkv_err call_fallocate(struct volume *v, struct call *c)
 {
     struct file *f = c->file;
-    const struct change change = allocation(v, &c->args);
+    const struct change change = allocation(&c->args);
     enum rgkv_err err = c->args.length ? range_check(f, c->args.offset, c->args.length) : RGKV_INVALID;
     if (!err)
         err = commit_with_attrs(v, c, change, 0);
@@ -260,8 +259,8 @@ enum rgkv_err call_clone(struct volume *v, struct call *c)
                                   .data = c->args.data,
                                   .length = c->args.size};
     enum rgkv_err err = file_is_removed(f) ? RGKV_INVALID : range_check(f, 0, change.length);
-    if (err || !cluster_has_format(v, FORMAT_ROLLBACK))
-        return err ? err : RGKV_STALE;
+    if (err)
+        return err;
     if (c->stage == CALL_OPEN && (f->contents.edits || f->loads)) {
         queue_flush(v->queue, f->serial);
         return RGKV_PENDING;

@@ -2,29 +2,24 @@
  *
  * A mount that waits only reads the owner's entry, so it adds next to nothing to the log. A silent reader can hold each
  * reply to a read for two seconds (P44), but not the reply to a take. So the mount polls with KV_VOLUME_TAKE while the
- * lease of a silent owner runs out. The mount also sends a take now and then, because a node of 0.14.0 or older
- * reports no silence while its disk is full. */
+ * lease of a silent owner runs out. */
 #include "client/volume/lease.h"
 
 #include <stdio.h>
 
 #include "base/quote.h"
 #include "client/volume/new_directory.h"
-#include "kv/private.h"
 
 #define POLL_US 100000u
-#define TAKE_AGAIN_US 3000000u
 #define EXPIRY_SLACK_US 500000u /* Clocks differ, and the leader has to log the silence. */
 #define ATTEMPT_US 15000000u    /* A take waits for recalls, whose mounts may be dead. */
 #define RENEWAL_TIMEOUT_US 2000000u
-#define FORMAT_WAIT_US 5000000u /* A new cluster gets its format within moments. */
 #define OPEN_VOLUME_HINT "-o private=false creates a volume that other users can enter"
 static_assert(ATTEMPT_US > LEASE_EXPIRY_US, "the locks of a dead mount do not make a take fail");
 
 enum step {
     STEP_CONTACT,
     STEP_LOOK,
-    STEP_AWAIT_FORMAT,
     STEP_MKDIR,
     STEP_EVICT,
     STEP_TAKE,
@@ -60,7 +55,7 @@ struct volume_lease {
     uint64_t last_id;
 
     bool has_begun;
-    uint64_t began_us, take_again_us;
+    uint64_t began_us;
     uint64_t answered_us;   /* The time of the store's newest reply. */
     uint64_t expiry_us;     /* The owner's lease has run out by then, if it stays silent. */
     uint64_t hold_until_us; /* No take before this time. */
@@ -188,18 +183,6 @@ static void try_again(struct volume_lease *l, enum step step, uint64_t wait_us, 
 
 /* ---- requests ---- */
 
-/* A group upgrades its format a moment after the cluster, and until then a transaction would store the private flag as
- * an ordinary attribute. This request waits for that upgrade, and changes nothing. */
-static struct kv_request format_request(struct bytes name, int64_t now_ns)
-{
-    return (struct kv_request){.op = KV_XATTR_SET,
-                               .flags = KV_MUST_EXIST,
-                               .key = name,
-                               .xattr_name = bytes_str(PRIVATE_XATTR),
-                               .data = bytes_str(PRIVATE_VALUE),
-                               .now_ns = now_ns};
-}
-
 static struct kv_request mkdir_request(struct volume_lease *l, int64_t now_ns)
 {
     const struct volume_lease_options *o = &l->options;
@@ -215,8 +198,6 @@ static struct kv_request request_of(struct volume_lease *l, int64_t now_ns)
         [STEP_CONTACT] = KV_STAT,     [STEP_LOOK] = KV_VOLUME_STAT,       [STEP_EVICT] = KV_VOLUME_END,
         [STEP_TAKE] = KV_VOLUME_TAKE, [STEP_RELEASE] = KV_VOLUME_RELEASE, [STEP_ASK_WHY] = KV_VOLUME_STAT};
     const struct volume_lease_options *o = &l->options;
-    if (l->step == STEP_AWAIT_FORMAT)
-        return format_request(o->name, now_ns);
     if (l->step == STEP_MKDIR)
         return mkdir_request(l, now_ns);
     if (l->step == STEP_RENEW)
@@ -273,19 +254,12 @@ static void failed(struct volume_lease *l, const char *sentence, const struct cl
 
 static void directory_is_missing(struct volume_lease *l, uint64_t now_us)
 {
-    const struct ctrl_view *view = client_view(l->engine);
     if (l->options.must_exist) {
         l->obstacle = RGKV_NOT_FOUND;
         say(l, "the cluster has no such directory", BYTES_EMPTY);
         give_up(l);
-    } else if (!l->options.creates_private) {
-        schedule(l, STEP_MKDIR, now_us);
-    } else if (view && view->format >= FORMAT_RESERVES) {
-        schedule(l, STEP_AWAIT_FORMAT, now_us);
     } else {
-        l->obstacle = RGKV_NOT_PERMITTED;
-        say(l, "a new volume is private, which needs release 0.13.0 on all nodes; ", bytes_str(OPEN_VOLUME_HINT));
-        try_again(l, STEP_CONTACT, MAX(l->options.wait_us, FORMAT_WAIT_US), now_us);
+        schedule(l, STEP_MKDIR, now_us);
     }
 }
 
@@ -302,23 +276,14 @@ static void created(struct volume_lease *l, const struct client_effect *done, ui
                        ". Nodes before 0.17.0 refuse a private volume to a key for one directory; " OPEN_VOLUME_HINT);
 }
 
-/* Nodes of older releases cannot decode the other requests. */
 static void contacted(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
 {
-    const struct ctrl_view *view = client_view(l->engine);
-    if (done->err && done->err != RGKV_NOT_FOUND) {
+    if (done->err == RGKV_NOT_FOUND)
+        directory_is_missing(l, now_us);
+    else if (done->err)
         failed(l, "", done, now_us);
-    } else if (view && view->format >= (l->options.for_rollback ? FORMAT_ROLLBACK : FORMAT_VOLUMES)) {
-        if (done->err)
-            directory_is_missing(l, now_us);
-        else
-            schedule(l, l->options.evict ? STEP_EVICT : STEP_TAKE, now_us);
-    } else {
-        l->obstacle = RGKV_NOT_PERMITTED;
-        say(l, l->options.for_rollback ? "rollbacks need release 0.13.0" : "volumes need release 0.12.0",
-            bytes_str(" on all nodes; rgkvfs status names the others"));
-        try_again(l, STEP_CONTACT, MAX(l->options.wait_us, FORMAT_WAIT_US), now_us);
-    }
+    else
+        schedule(l, l->options.evict ? STEP_EVICT : STEP_TAKE, now_us);
 }
 
 static void looked(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
@@ -339,8 +304,7 @@ static void looked(struct volume_lease *l, const struct client_effect *done, uin
         l->hold_until_us = now_us + LEASE_TRUST_US;
     bool is_silent = e.silence_us >= LEASE_TRUST_US;
     l->expiry_us = is_silent ? now_us + LEASE_EXPIRY_US - MIN(e.silence_us, LEASE_EXPIRY_US) + EXPIRY_SLACK_US : 0;
-    bool may_pass = is_silent || now_us >= l->take_again_us;
-    if (may_pass && !l->take_refused && now_us >= l->hold_until_us)
+    if (is_silent && !l->take_refused && now_us >= l->hold_until_us)
         schedule(l, STEP_TAKE, now_us);
     else
         try_again(l, STEP_LOOK, l->options.wait_us, now_us);
@@ -368,7 +332,6 @@ static void asked_why(struct volume_lease *l, const struct client_effect *done, 
 
 static void take_replied(struct volume_lease *l, const struct client_effect *done, uint64_t now_us)
 {
-    l->take_again_us = now_us + TAKE_AGAIN_US;
     l->obstacle = done->err;
     l->take_refused = done->err == RGKV_OWNED;
     l->may_own = done->reply ? false : l->may_own || done->err == RGKV_UNKNOWN;
@@ -457,12 +420,6 @@ void volume_lease_replied(struct volume_lease *l, uint64_t id, const struct clie
         break;
     case STEP_LOOK:
         looked(l, done, now_us);
-        break;
-    case STEP_AWAIT_FORMAT: /* A refusal is ignored here, because STEP_MKDIR will meet it again. */
-        if (is_unanswered(done->err))
-            failed(l, "", done, now_us);
-        else
-            schedule(l, STEP_MKDIR, now_us);
         break;
     case STEP_MKDIR:
         created(l, done, now_us);

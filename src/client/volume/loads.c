@@ -141,8 +141,6 @@ enum rgkv_err need_file(struct volume *v, struct call *c, struct file **ret_f)
         return file_is_removed(*ret_f) ? RGKV_STALE : RGKV_OK;
     if (c->load_err)
         return c->load_err;
-    if (!cluster_has_format(v, FORMAT_SURVEY)) /* Older nodes ignore `within` from a credential for all files. */
-        return RGKV_STALE;
     return wait_for(c, c->load ? c->load : load_new(v, LOAD_FILE, v->memory.root, &q)->id);
 }
 
@@ -187,7 +185,7 @@ enum rgkv_err need_hole_map(struct volume *v, struct call *c, const struct chang
         return RGKV_OK;
     if (c->load)
         return RGKV_PENDING;
-    if (c->file->contents.n_hole_map_loads == HOLE_MAP_LOADS_MAX || !cluster_has_format(v, FORMAT_ABSENCES))
+    if (c->file->contents.n_hole_map_loads == HOLE_MAP_LOADS_MAX)
         return RGKV_OK;
     c->file->contents.n_hole_map_loads++;
     const struct kv_request q = {.op = KV_GET,

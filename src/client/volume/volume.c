@@ -301,7 +301,7 @@ static void lose(struct volume *v, enum rgkv_err err)
     struct buf why = {0};
     if (err == RGKV_QUOTA)
         buf_printf(&why, "the write-back of mapped files has exceeded its limit and the overdraft of %u MiB",
-                   cluster_has_format(v, FORMAT_RESERVES) ? OVERDRAFT_BYTES >> 20 : 0);
+                   OVERDRAFT_BYTES >> 20);
     else if (err == RGKV_NO_SPACE)
         buf_printf(&why, "its changes have found no space on the cluster's disks for %u s",
                    QUEUE_NO_SPACE_US / 1000000);

@@ -33,7 +33,7 @@ struct volume_options {
     bool creates_private;    /* A created directory gets the private flag (kv/private.h). */
     bool must_exist;         /* A missing directory is refused, and not created. */
     bool commit_each;        /* Each change waits for the store (`commit=write`, `sync`). */
-    bool for_rollback;       /* Takes it also if it has a rollback's mark, and allows VOLUME_MARK (FORMAT_ROLLBACK). */
+    bool for_rollback;       /* Takes it also if it has a rollback's mark, and allows VOLUME_MARK. */
 };
 
 /* Begins to take ownership of the volume. `engine` must outlive the result. The volume submits nothing to it, and only
@@ -136,7 +136,7 @@ enum volume_flag {
     /* WRITE: the kernel's write-back of a mapping (V10). Its only error is FENCED, its result has no file, and it never
      * waits until it is stored. Cancelling it gives VOLUME_NOT_SAFE. */
     VOLUME_WRITE_BACK = 1 << 7,
-    VOLUME_RESERVE = 1 << 8, /* No limit refuses a later write into the range (V11). Ignored before FORMAT_RESERVES. */
+    VOLUME_RESERVE = 1 << 8, /* No limit refuses a later write into the range (V11). */
     VOLUME_MAY_ESTIMATE = 1 << 9, /* GETATTR: estimate `allocated_bytes` rather than wait for queued changes. */
 };
 enum { VOLUME_SET_SIZE = KV_SET_ALL + 1 }; /* Beside KV_SET_MODE, _UID, _GID, _ATIME and _MTIME. */

@@ -66,7 +66,7 @@ static json_t *problem_json(const struct problem *p)
     return o;
 }
 
-void warnings_to_json(const struct problems *list, json_t *object)
+static void warnings_to_json(const struct problems *list, json_t *object)
 {
     json_t *all = json_array();
     ARRAY_FOR_EACH(const struct problem, p, list->all, list->n)

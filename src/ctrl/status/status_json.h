@@ -70,7 +70,6 @@ json_t *status_json(const struct status *s, enum status_json_part part); /* The 
 
 /* Sets "state", "summary", "serves", "problems" and "warnings" in `object`. */
 void problems_to_json(const struct problems *list, json_t *object);
-void warnings_to_json(const struct problems *list, json_t *object); /* Sets only "warnings". */
 /* Adds the "problems" of `object` to `list`. A kind of a newer release keeps its texts and its state. */
 void problems_from_json(const json_t *object, struct problems *list);
 

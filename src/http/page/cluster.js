@@ -41,8 +41,6 @@ function colourOf(status, gid) {
 
 // The problems follow directly, so the headline says what they mean for the files.
 export function headline(status) {
-    if (status.state === "sound" && !hasReports(status))
-        return "No fault is known. This page shows less until all nodes are upgraded.";
     const files = hasProblem(status, "volume_full") ? "All files can be read, and written outside of full directories"
         : hasProblem(status, "owner_silent")
             ? "All files can be read, and written except in volumes with unreachable owners"
@@ -67,14 +65,13 @@ function remedy(status, { machine, loses_data, text, command }) {
         commandBox(command ? command.split("\n") : []));
 }
 
-// The controller of an older release sends no remedies, only advice and commands.
-function problem(status, { kind, state, machine, text, advice, commands, detail = advice, remedies }) {
+function problem(status, { kind, state, machine, text, detail, remedies }) {
     const host = hostAt(status, machine);
     return html("article", { class: `card problem ${ALARMS.includes(kind) ? "degraded" : state}` },
         html("h3", {}, host && [html("bdi", {}, host), ": "], sentence(text)),
         detail && html("p", {}, withCode(detail)),
-        remedies ? remedies.length > 0 && html("ol", {}, remedies.map(r => remedy(status, r))) : commandBox(commands),
-        (remedies?.map(r => r.command) ?? commands).some(line => line.includes(".ctrl/")) &&
+        remedies.length > 0 && html("ol", {}, remedies.map(r => remedy(status, r))),
+        remedies.some(r => r.command.includes(".ctrl/")) &&
             html("small", {}, ".ctrl is in the top directory of any mount."));
 }
 

@@ -20,7 +20,7 @@ const mount = m => html("tr", {},
     html("td", {}, badge(m.state === "up" ? "sound" : "degraded", m.state === "silent" ? "unreachable" : m.state)),
     cell("Files", files(m)),
     cell("Last seen", m.age_us > FRESH_US ? `${format.duration(m.age_us)} ago` : "now"),
-    cell("Version", address(m.version ?? "< 0.8.0")),
+    cell("Version", m.version ? address(m.version) : NONE),
     cell("Options", m.options ? address(m.options) : NONE));
 
 export const mounts = ({ mounts: all, mounts_omitted }) => all?.length > 0 && [

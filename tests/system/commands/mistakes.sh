@@ -29,7 +29,7 @@ check "also before a mount point" says 3 "did you mean health?" "$rgkvfs" helth 
 check "a control file as a command" says 3 "the file MOUNTPOINT/.ctrl/keys" "$rgkvfs" keys remove x
 check "a misspelt option of a command" says 3 "did you mean --json?" "$rgkvfs" status --jsno "$work/a"
 check "--json comes anywhere" says 0 '"' "$rgkvfs" nodes "$work/a" --json
-mkdir -p "$work/old/.ctrl" && touch "$work/old/.ctrl/version"
+mkdir -p "$work/old/.ctrl" && echo "rgkvfs 0.16.0" >"$work/old/.ctrl/version"
 for command in verify repair locks; do
     check "$command names an older mount" says 2 "of an older release" "$rgkvfs" $command "$work/old"
 done

@@ -7,7 +7,7 @@ limit 300
 [ "$(id -u)" = 0 ] || skip "this needs root"
 cd "$work" || exit 1
 mkdir -p kv/.ctrl/json run disk
-touch kv/.ctrl/version
+"$rgkvfs" --version >kv/.ctrl/version
 state=kv/.ctrl/json/state
 export STATE_DIRECTORY=$work/state RUNTIME_DIRECTORY=$work/run
 

@@ -10,7 +10,8 @@ commands=$(sed -n 's/^ *\.name = "\(.*\)",$/\1/p' "${top_srcdir:-.}/fuse/cli/com
 . "${top_srcdir:-.}/fuse/data/rgkvfs.bash"
 cd "$work" || exit 1
 mkdir -p kv/.ctrl
-touch kv/.ctrl/{version,error,volumes,machines,join}
+touch kv/.ctrl/{error,volumes,machines,join}
+./rgkvfs --version >kv/.ctrl/version
 chown -R 65534 kv
 run() { setpriv --reuid 65534 --regid 65534 --clear-groups env -u RGKVFS_KEY "$work/rgkvfs" "$@" 2>&1 </dev/null; }
 
@@ -111,6 +112,14 @@ TABLE
 spellings
 POSIXLY_CORRECT=1 spellings
 check "an empty mount point" says 64 "MOUNTPOINT is missing" backup "" -- true
+
+# ---- a mount of an old release ----
+
+mkdir -p old/.ctrl
+echo "rgkvfs 0.15.0" >old/.ctrl/version
+for command in status check "evict db"; do
+    check "$command refuses it" says 3 "./old runs a release before 0.16.0: unmount it" $command ./old
+done
 
 # ---- help ----
 

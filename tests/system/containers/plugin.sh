@@ -174,7 +174,7 @@ check "a removed volume is listed" printed .removed-db-
 check "the name is free" succeeds 1 Create "$(with_options db {})"
 check "for an empty volume" prints_nothing on 1 ls -A /mnt/kv/db
 says 1 "add a new name" 1 volume restore db
-says 3 "no name for a volume" 1 volume restore db ../db
+says 3 "no name for a volume" 1 volume restore db db,ro
 for odd in '[]' 7 '{"name": [], "volume": 1, "delete_logged_s": "x"}'; do put 1 ".volumes/.removed-${#odd}" "$odd"; done
 on 1 mkdir /mnt/kv/.volumes/{.removed-,}folder /mnt/kv/folder "/mnt/kv/.volumes/.removed-$(printf '\377%.0s' {1..200})"
 says 0 .removed-db- 1 volume list

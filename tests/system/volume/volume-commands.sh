@@ -40,6 +40,9 @@ check "the JSON has the same" list_holds '[(v["name"], v["owner"], v["files"], v
 check "and the time" list_holds "[v['since'] for v in j] == ['$(field db since)', None, None]"
 check "the control files of a volume can be listed" grep -qx volumes <(ls "$work/db/.ctrl")
 check_same "the owner's mount has the list, too" "$(field photos bytes db)" 5000
+. "$top_srcdir/fuse/data/rgkvfs.bash"
+offered() { COMP_WORDS=("$rgkvfs" "$@") COMP_CWORD=$# COMP_LINE="" && cd "$m" && _rgkvfs && echo "${COMPREPLY[*]}"; }
+check_same "bash completes evict with the volumes that have an owner" "$(offered evict "")" db
 check_errno EACCES "other users may not read it" setpriv --reuid 4242 --regid 4242 --clear-groups cat "$m/.ctrl/volumes"
 check "nor the list of locks" exits 1 "with sudo" \
     setpriv --reuid 4242 --regid 4242 --clear-groups /proc/self/fd/3 locks "$m" 3<"$rgkvfs"

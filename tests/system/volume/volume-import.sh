@@ -234,7 +234,7 @@ wait_until 30 is_full || die "the disk is not full"
 check "an import fails on full disks" exits 1 "full" import small no
 check_same "and leaves a running one alone" "$(hidden | wc -l)" 2
 { kill -KILL "$importer" && wait "$importer"; } 2>/dev/null
-sleep 10 # Waits for the lease to expire. On full disks the cluster does not show the expiry.
+check "its lease expires" wait_until 30 no_live_owner
 check "the next one fails, too" exits 1 "full" import small no
 check "but it erases the leftover" prints_nothing hidden
 cd / || exit 1

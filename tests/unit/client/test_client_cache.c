@@ -502,8 +502,6 @@ static void an_unused_cache_ends_its_stream_and_frees_its_memory(void **state)
 static void a_renewal_does_not_wait_for_the_request_that_looks_for_the_leader(void **state)
 {
     struct fake *f = fake_connected();
-    f->view.format = FORMAT_READ_LEASES;
-    fake_view_newer(f);
     client_cache_set(f->c, &(struct cache_options){.bytes_max = 1 << 20}, f->now);
     fake_get(f, 0, 0);
     fake_get(f, 1, 0);

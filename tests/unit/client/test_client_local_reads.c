@@ -34,11 +34,9 @@ static struct fake_sent *expect_ordinary_copy(struct fake *f)
 }
 
 /* The first read connects to all members. `local` may be NULL. */
-static struct fake *begin(enum format format, const char *local)
+static struct fake *begin(const char *local)
 {
     struct fake *f = fake_connected();
-    f->view.format = format;
-    fake_view_newer(f);
     struct fake_sent first = begin_read(f, 1);
     assert_false(is_local(&first));
     if (strcmp(first.addr, LEADER) != 0)
@@ -76,7 +74,7 @@ static void expect_pause(struct fake *f, uint64_t us)
 
 static void a_local_reply_ends_the_read_and_names_no_leader(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, LOCAL);
+    struct fake *f = begin(LOCAL);
     struct fake_sent first = begin_read(f, 1);
     assert_string_equal(first.addr, LOCAL);
     assert_int_equal(first.m.kv_request.request.local.token, 7);
@@ -101,25 +99,22 @@ static struct fake_sent begin_shared_read(struct fake *f, struct kv_request q)
     return *fake_last(f);
 }
 
-static void a_pinned_read_names_its_version_from_its_format_on(void **state)
+static void a_pinned_read_names_its_version(void **state)
 {
     const struct kv_request pinned = {.flags = KV_IF_VERSION, .version = 5};
-    struct fake *f = begin(FORMAT_LOCAL_FILES, LOCAL), *older = begin(FORMAT_ABSENCES, LOCAL);
+    struct fake *f = begin(LOCAL);
     struct fake_sent first = begin_shared_read(f, pinned);
     assert_string_equal(first.addr, LOCAL);
     assert_int_equal(first.m.kv_request.request.local.version, 5);
     assert_true(first.m.kv_request.request.omits_zeros);
     fake_reply(f, &first, RGKV_STALE, NULL);
     assert_int_equal(expect_ordinary_copy(f)->m.kv_request.request.version, 5);
-    begin_shared_read(older, pinned);
-    assert_false(expect_ordinary_copy(older)->m.kv_request.request.omits_zeros);
     fake_free(f);
-    fake_free(older);
 }
 
 static void reads_without_a_lease_and_reads_of_removed_files_go_to_the_leader(void **state)
 {
-    struct fake *f = begin(FORMAT_LOCAL_FILES, LOCAL);
+    struct fake *f = begin(LOCAL);
     begin_shared_read(f, (struct kv_request){.hints.may_be_overtaken = true});
     expect_ordinary_copy(f);
     begin_shared_read(f, (struct kv_request){.flags = KV_IF_VERSION | KV_NAMELESS, .version = 5});
@@ -129,7 +124,7 @@ static void reads_without_a_lease_and_reads_of_removed_files_go_to_the_leader(vo
 
 static void a_map_never_goes_to_the_leader(void **state)
 {
-    struct fake *f = begin(FORMAT_LOCAL_FILES, LOCAL);
+    struct fake *f = begin(LOCAL);
     client_extents_set(f->c, &(struct extent_options){true, true, EXTENT_CACHE_SIZE_MIN});
     for (unsigned silent = 0; silent < 2; silent++) {
         struct fake_sent map = begin_shared_read(f, (struct kv_request){.flags = KV_IF_VERSION, .version = 5});
@@ -143,19 +138,17 @@ static void a_map_never_goes_to_the_leader(void **state)
     fake_free(f);
 }
 
-static void older_clusters_and_other_machines_get_ordinary_reads(void **state)
+static void other_machines_get_ordinary_reads(void **state)
 {
-    struct fake *all[] = {begin(FORMAT_RESERVES, LOCAL), begin(FORMAT_PAGES, NULL)};
-    for (unsigned i = 0; i < ARRAY_LEN(all); i++) {
-        begin_read(all[i], 1);
-        expect_ordinary_copy(all[i]);
-        fake_free(all[i]);
-    }
+    struct fake *f = begin(NULL);
+    begin_read(f, 1);
+    expect_ordinary_copy(f);
+    fake_free(f);
 }
 
 static void a_local_leader_is_preferred_and_gets_no_early_copy(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, "a3:1");
+    struct fake *f = begin("a3:1");
     link_comes_up(f, LEADER, true);
     struct fake_sent first = begin_read(f, 1);
     assert_true(is_local(&first));
@@ -170,7 +163,7 @@ static void any_local_error_sends_the_read_to_the_leader_at_once(void **state)
     static const enum rgkv_err errors[] = {RGKV_DAMAGED, RGKV_IO,     RGKV_NOT_LEADER, RGKV_NOT_FOUND,
                                            RGKV_BUSY,    RGKV_MOVING, RGKV_PROTOCOL};
     for (unsigned i = 0; i < ARRAY_LEN(errors); i++) {
-        struct fake *f = begin(FORMAT_PAGES, LOCAL);
+        struct fake *f = begin(LOCAL);
         struct fake_sent first = begin_read(f, 1);
         fake_reply(f, &first, errors[i], "a3:1");
         assert_int_equal(f->n_done, 0);
@@ -184,7 +177,7 @@ static void any_local_error_sends_the_read_to_the_leader_at_once(void **state)
 static void a_late_local_success_counts_and_a_late_error_does_not(void **state)
 {
     for (unsigned fails = 0; fails < 2; fails++) {
-        struct fake *f = begin(FORMAT_PAGES, LOCAL);
+        struct fake *f = begin(LOCAL);
         struct fake_sent first = begin_read(f, 1);
         fake_to(f, f->now + 5 * MS);
         expect_ordinary_copy(f);
@@ -197,7 +190,7 @@ static void a_late_local_success_counts_and_a_late_error_does_not(void **state)
 
 static void a_node_that_is_late_and_wins_gets_more_time_for_a_while(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, LOCAL);
+    struct fake *f = begin(LOCAL);
     struct fake_sent first = begin_read(f, 1);
     fake_to(f, f->now + 5 * MS);
     fake_reply(f, &first, RGKV_OK, NULL);
@@ -213,7 +206,7 @@ static void a_node_that_is_late_and_wins_gets_more_time_for_a_while(void **state
 
 static void a_large_read_gets_more_time(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, LOCAL);
+    struct fake *f = begin(LOCAL);
     begin_read(f, 500000);
     fake_to(f, f->now + 24 * MS);
     assert_int_equal(f->n_sent, 1);
@@ -224,7 +217,7 @@ static void a_large_read_gets_more_time(void **state)
 
 static void a_node_that_serves_other_reads_gets_at_most_200_ms(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, LOCAL);
+    struct fake *f = begin(LOCAL);
     begin_read(f, 1);
     for (unsigned i = 0; i < 50; i++) {
         assert_true(is_local(fake_last(f)));
@@ -237,7 +230,7 @@ static void a_node_that_serves_other_reads_gets_at_most_200_ms(void **state)
 
 static void a_node_that_keeps_losing_is_avoided_ever_longer(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, LOCAL);
+    struct fake *f = begin(LOCAL);
     lose_read(f);
     lose_read(f);
     for (unsigned i = 0; i < 6; i++) {
@@ -255,7 +248,7 @@ static void a_node_that_keeps_losing_is_avoided_ever_longer(void **state)
 
 static void one_stall_and_rare_losses_pause_nothing(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, LOCAL);
+    struct fake *f = begin(LOCAL);
     for (unsigned round = 0; round < 10; round++) {
         for (unsigned i = 0; i < 16; i++)
             begin_read(f, 1);
@@ -272,7 +265,7 @@ static void one_stall_and_rare_losses_pause_nothing(void **state)
 
 static void each_connection_says_anew_whether_it_is_local(void **state)
 {
-    struct fake *f = begin(FORMAT_PAGES, LOCAL);
+    struct fake *f = begin(LOCAL);
     begin_read(f, 1);
     fake_link(f, LOCAL, false);
     fake_reply(f, expect_ordinary_copy(f), RGKV_OK, NULL);
@@ -296,10 +289,10 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_local_reply_ends_the_read_and_names_no_leader),
-        TEST(a_pinned_read_names_its_version_from_its_format_on),
+        TEST(a_pinned_read_names_its_version),
         TEST(reads_without_a_lease_and_reads_of_removed_files_go_to_the_leader),
         TEST(a_map_never_goes_to_the_leader),
-        TEST(older_clusters_and_other_machines_get_ordinary_reads),
+        TEST(other_machines_get_ordinary_reads),
         TEST(a_local_leader_is_preferred_and_gets_no_early_copy),
         TEST(any_local_error_sends_the_read_to_the_leader_at_once),
         TEST(a_late_local_success_counts_and_a_late_error_does_not),

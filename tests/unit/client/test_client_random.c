@@ -443,7 +443,7 @@ static struct model *model_new(uint64_t seed)
     m->now = 1;
     m->faults = true;
     prng_init(&m->p, seed * 2 + 1);
-    m->view = (struct ctrl_view){.cluster = 77, .version = 1, .nshards = FAKE_SHARDS, .shards = m->shards, .n_groups = 2,
+    m->view = (struct ctrl_view){.cluster = 77, .version = 1, .format = FORMAT_NEWEST, .nshards = FAKE_SHARDS, .shards = m->shards, .n_groups = 2,
                                  .groups = m->groups, .n_controllers = 3};
     for (unsigned i = 0; i < NODES; i++) {
         struct ctrl_member *member = i < 3 ? &m->view.controllers[i] : &m->groups[i / 3 - 1].members[i % 3];

@@ -455,9 +455,6 @@ static void a_malformed_request_is_answered_with_its_errno_and_never_sent(void *
     q = (struct kv_request){.op = KV_LIST, .shard = FAKE_SHARDS};
     id = fake_kv(f, &q, 0);
     assert_int_equal(fake_outcome(f, id)->err, RGKV_INVALID);
-    q = (struct kv_request){.op = KV_EXCHANGE, .key = bytes_str(fake_key(0, 0)), .key2 = bytes_str(fake_key(1, 0))};
-    id = fake_kv(f, &q, 0);
-    assert_int_equal(fake_outcome(f, id)->err, RGKV_CROSS_SHARD);
     struct client_request nonsense = {.kind = CLIENT_READ, .read = CTRL_READ_COUNT};
     id = client_submit(f->c, &nonsense, f->now);
     fake_drain(f);
@@ -768,14 +765,6 @@ static void the_next_request_looks_for_the_leader_if_the_shard_of_the_one_that_d
 
 /* ---- top-level directories that were renamed ---- */
 
-static struct fake *fake_of_pointers(void)
-{
-    struct fake *f = fake_connected();
-    f->view.format = FORMAT_REDIRECTS;
-    fake_view_newer(f);
-    return f;
-}
-
 static void sent_on(struct fake *f, const struct fake_sent *to, uint32_t shard)
 {
     struct fake_sent s = *to;
@@ -786,7 +775,7 @@ static void sent_on(struct fake *f, const struct fake_sent *to, uint32_t shard)
 
 static void a_change_is_sent_on_to_the_shard_of_the_directory_under_a_number_of_its_own_there(void **state)
 {
-    struct fake *f = fake_of_pointers();
+    struct fake *f = fake_connected();
     fake_know_shard(f, 0);
     fake_know_shard(f, 6);
     fake_append(f, 0, "x", 0);
@@ -814,10 +803,7 @@ static void a_change_is_sent_on_to_the_shard_of_the_directory_under_a_number_of_
 
 static void a_file_that_the_cached_shard_does_not_know_is_sought_at_its_key_once(void **state)
 {
-    struct fake *f = fake_of_pointers();
-    f->view.format = FORMAT_INODES;
-    fake_to(f, f->now + 100000);
-    fake_view_newer(f);
+    struct fake *f = fake_connected();
     const struct kv_request q = {.op = KV_STAT, .flags = KV_IF_INO | KV_MUST_EXIST, .key = bytes_str(fake_key(0, 0)), .ino = 1ull << 51 | 5};
     fake_kv(f, &q, 0);
     sent_on(f, fake_last(f), 6);
@@ -836,7 +822,7 @@ static void a_file_that_the_cached_shard_does_not_know_is_sought_at_its_key_once
 
 static void between_the_steps_of_a_rename_there_are_pauses(void **state)
 {
-    struct fake *f = fake_of_pointers();
+    struct fake *f = fake_connected();
     uint64_t id = fake_get(f, 0, f->now + FAKE_SECOND);
     unsigned n = f->n_sent;
     while (!fake_is_done(f, id)) {
@@ -872,10 +858,6 @@ static void a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole(void **
 {
     struct fake *f = fake_connected();
     f->answers_polls = false;
-    fake_to(f, f->now + 50000);
-    assert_false(f->poll.m.poll.delta); /* older nodes would refuse it */
-    f->view.format = FORMAT_DELTAS;
-    fake_view_newer(f);
     fake_to(f, f->now + 50000);
     assert_true(f->poll.m.poll.delta);
     struct msg m = {.kind = MSG_VIEW, .id = f->poll.m.id, .cluster = f->view.cluster, .view = {.changed = true, .changes.digest = 2, .view = f->view}};

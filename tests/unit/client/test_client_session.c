@@ -357,8 +357,6 @@ static void one_question_brings_the_times_of_all_shards_of_a_group(void **state)
 {
     struct fake *f = fake_connected();
     const uint8_t times[] = {3, 0, 0, 0, 77, 0, 0, 0, 0, 0, 0, 0, /* no such shard: */ 99, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0};
-    f->view.format = FORMAT_DELTAS;
-    fake_view_newer(f);
     fake_append(f, 0, "x", 0);
     assert_int_equal(request(f, 0)->flags, KV_ALL_SHARDS);
     fake_receive(f, f->sent[0].addr, &(struct msg){.kind = MSG_KV_REPLY, .id = f->sent[0].m.id, .cluster = f->view.cluster,

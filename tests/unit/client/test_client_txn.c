@@ -8,8 +8,6 @@
 static int setup(void **state)
 {
     struct fake *f = fake_connected();
-    f->view.format = FORMAT_WATCHES;
-    fake_view_newer(f);
     for (uint32_t shard = 0; shard < 6; shard++)
         fake_know_shard(f, shard);
     *state = f;
@@ -197,16 +195,6 @@ static void the_fence_keeps_the_entries_of_other_shards(void **state)
     buf_release(&fence);
 }
 
-static void an_older_cluster_is_not_asked(void **state)
-{
-    struct fake *f = fake_connected();
-    uint64_t id = submit(f, 0);
-    assert_int_equal(fake_outcome(f, id)->err, RGKV_NOT_PERMITTED);
-    assert_non_null(strstr(fake_outcome(f, id)->why, "on every node"));
-    assert_int_equal(f->n_sent, 0);
-    fake_free(f);
-}
-
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -221,7 +209,6 @@ int main(void)
         TEST(a_refusal_of_the_gate_is_settled_at_the_coordinator),
         TEST(a_timeout_blames_the_silent_group_and_no_move),
         TEST(the_fence_keeps_the_entries_of_other_shards),
-        cmocka_unit_test(an_older_cluster_is_not_asked),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

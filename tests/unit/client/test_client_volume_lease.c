@@ -14,18 +14,11 @@ struct fixture {
     struct volume_lease_request request; /* The newest. */
 };
 
-static void set_format(struct fixture *f, uint32_t format)
-{
-    f->fake->view.format = format;
-    fake_view_newer(f->fake);
-}
-
 static struct fixture *begin(void **state, uint64_t wait_us, bool evict)
 {
     struct fixture *f = *state = mem_zalloc(sizeof(*f));
     struct volume_lease_options o = {bytes_str("db"), bytes_str("beta"), wait_us, evict, 0755};
     f->fake = fake_connected();
-    set_format(f, FORMAT_VOLUMES);
     f->lease = volume_lease_new(f->fake->c, &o);
     f->now_us = SECOND;
     return f;
@@ -106,11 +99,10 @@ static void a_missing_directory_is_created_and_a_renewal_confirms_the_take(void 
     assert_true(volume_lease_is_confirmed(f->lease, f->now_us));
 }
 
-static struct fixture *begin_private(void **state, uint32_t format)
+static struct fixture *begin_private(void **state)
 {
     struct fixture *f = begin(state, 0, false);
     const struct volume_lease_options o = {bytes_str("db"), bytes_str("beta"), .mode = 0755, .creates_private = true};
-    set_format(f, format);
     volume_lease_free(f->lease);
     f->lease = volume_lease_new(f->fake->c, &o);
     return f;
@@ -118,12 +110,10 @@ static struct fixture *begin_private(void **state, uint32_t format)
 
 static void a_private_directory_gets_its_flag_in_the_request_that_creates_it(void **state)
 {
-    struct fixture *f = begin_private(state, FORMAT_RESERVES);
+    struct fixture *f = begin_private(state);
     struct txn_line mkdir, flag;
     serve(f, KV_STAT, RGKV_OK);
     serve(f, KV_VOLUME_TAKE, RGKV_NOT_FOUND); /* It was removed while a standby waited. */
-    serve(f, KV_XATTR_SET, RGKV_NOT_FOUND);
-    assert_true(f->request.kv.flags & KV_MUST_EXIST);
     assert_int_equal(next(f), KV_TXN);
     struct txn t = txn_of(f->request.kv.data);
     assert_true(txn_next(&t.lines, &mkdir) && txn_next(&t.lines, &flag));
@@ -135,21 +125,12 @@ static void a_private_directory_gets_its_flag_in_the_request_that_creates_it(voi
 
 static void a_refused_private_directory_names_the_cause_and_the_way_out(void **state)
 {
-    struct fixture *f = begin_private(state, FORMAT_RESERVES);
+    struct fixture *f = begin_private(state);
     serve(f, KV_STAT, RGKV_NOT_FOUND);
-    serve(f, KV_XATTR_SET, RGKV_NOT_FOUND);
     assert_int_equal(next(f), KV_TXN);
     const struct client_effect refusal = {.err = RGKV_NOT_PERMITTED, .why = "the key may not do that"};
     volume_lease_replied(f->lease, f->request.id, &refusal, f->now_us);
     assert_ended(f, VOLUME_LEASE_REFUSED, "the key may not do that");
-    assert_ended(f, VOLUME_LEASE_REFUSED, "private=false");
-}
-
-static void a_cluster_without_private_directories_gets_no_open_one_instead(void **state)
-{
-    struct fixture *f = begin_private(state, FORMAT_RESERVES - 1);
-    while (volume_lease_state(f->lease) == VOLUME_LEASE_TAKING)
-        serve(f, KV_STAT, RGKV_NOT_FOUND);
     assert_ended(f, VOLUME_LEASE_REFUSED, "private=false");
 }
 
@@ -167,7 +148,7 @@ static void a_directory_that_must_exist_is_never_created(void **state)
     }
 }
 
-static void a_second_mount_waits_with_few_entries_and_then_names_the_owner(void **state)
+static void a_second_mount_waits_with_one_entry_and_then_names_the_owner(void **state)
 {
     struct fixture *f = begin(state, VOLUME_WAIT_DEFAULT_US, false);
     unsigned takes = 0;
@@ -178,7 +159,7 @@ static void a_second_mount_waits_with_few_entries_and_then_names_the_owner(void 
     }
     assert_ended(f, VOLUME_LEASE_REFUSED, "on al\\npha");
     assert_in_range(f->now_us - SECOND, VOLUME_WAIT_DEFAULT_US, VOLUME_WAIT_DEFAULT_US + SECOND / 5);
-    assert_in_range(takes, 2, 6);
+    assert_int_equal(takes, 1);
 }
 
 static void a_waiting_mount_takes_as_soon_as_the_owner_has_been_silent(void **state)
@@ -230,15 +211,6 @@ static void the_embedded_store_evicts_its_dead_owner(void **state)
     serve(f, KV_VOLUME_END, RGKV_OK);
     serve(f, KV_VOLUME_TAKE, RGKV_OK);
     assert_int_equal(f->now_us, SECOND);
-}
-
-static void a_cluster_without_the_format_gets_no_new_operation(void **state)
-{
-    struct fixture *f = begin(state, 0, false);
-    set_format(f, FORMAT_VOLUMES - 1);
-    while (volume_lease_state(f->lease) == VOLUME_LEASE_TAKING)
-        serve(f, KV_STAT, RGKV_OK);
-    assert_ended(f, VOLUME_LEASE_REFUSED, "0.12.0");
 }
 
 static void a_lock_is_waited_for_and_a_name_outside_is_not(void **state)
@@ -382,14 +354,12 @@ int main(void)
         TEST(a_missing_directory_is_created_and_a_renewal_confirms_the_take),
         TEST(a_private_directory_gets_its_flag_in_the_request_that_creates_it),
         TEST(a_refused_private_directory_names_the_cause_and_the_way_out),
-        TEST(a_cluster_without_private_directories_gets_no_open_one_instead),
         TEST(a_directory_that_must_exist_is_never_created),
-        TEST(a_second_mount_waits_with_few_entries_and_then_names_the_owner),
+        TEST(a_second_mount_waits_with_one_entry_and_then_names_the_owner),
         TEST(a_waiting_mount_takes_as_soon_as_the_owner_has_been_silent),
         TEST(a_waiting_mount_only_reads_again_if_the_owner_has_come_back),
         TEST(after_an_outage_a_waiting_mount_lets_the_owner_renew_first),
         TEST(the_embedded_store_evicts_its_dead_owner),
-        TEST(a_cluster_without_the_format_gets_no_new_operation),
         TEST(a_lock_is_waited_for_and_a_name_outside_is_not),
         TEST(a_take_without_an_outcome_is_released_before_the_mount_fails),
         TEST(a_release_follows_a_take_in_flight),

@@ -189,16 +189,16 @@ static bool step_store(struct world *w, const struct run *run, unsigned *n_batch
         world_step(w);
         return true;
     }
-    uint64_t stored = world_status(w).stored;
+    uint64_t stored = world_status(w).stored, refused = w->n_refused_clones;
     unsigned i = (unsigned)prng_below(&prng, w->n_flights);
     flight_deliver(w, w->flights[i]->request.op == KV_VOLUME_BATCH ? flight_of(w, KV_VOLUME_BATCH) : i);
-    return world_status(w).stored == stored || ++*n_batches != run->batches_max;
+    return world_status(w).stored == stored || w->n_refused_clones > refused || ++*n_batches != run->batches_max;
 }
 
 static struct run run_mirror(struct world *w, const struct mirror_source *source, struct run run)
 {
     struct mirror *m = mirror_new(w->volume, source, run.cache_bytes);
-    uint64_t queued = world_status(w).queued;
+    uint64_t queued = world_status(w).queued, refused = w->n_refused_clones;
     unsigned n_batches = 0;
     w->done = pass_result;
     for (unsigned steps = 0; (run.status = mirror_status(m)).state < MIRROR_EQUAL; steps++) {
@@ -216,7 +216,7 @@ static struct run run_mirror(struct world *w, const struct mirror_source *source
     }
     buf_set(&w->copy, bytes_of(run.status.why, strlen(run.status.why) + 1));
     run.status.why = (const char *)w->copy.data;
-    run.n_changes = world_status(w).queued - queued;
+    run.n_changes = world_status(w).queued - queued - (w->n_refused_clones - refused);
     mirror_free(m);
     w->done = NULL;
     return run;
@@ -337,9 +337,7 @@ static struct world *random_world(uint64_t seed)
 {
     struct world *w = world_new();
     prng_init(&prng, seed);
-    w->cluster->view.format = may_clone(seed) ? FORMAT_NEWEST : FORMAT_ROLLBACK - 1;
-    fake_to(w->cluster, w->cluster->now + 5 * SECOND);
-    fake_view_newer(w->cluster);
+    w->refuses_clones = !may_clone(seed);
     world_mount(w, LARGE_CACHE);
     for (uint64_t id = 1; id <= 3; id++) {
         for (uint64_t n = id == 1 ? CHANGES : below(CHANGES); n; n--)

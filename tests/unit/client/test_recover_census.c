@@ -41,7 +41,7 @@ static void a_reply_that_makes_no_sense_still_shows_that_the_machine_runs(void *
     recover_census_add_reply(census(*state), "a:1", 1, bytes_str("{\"node\": \xff"), 1);
     const struct recover_machine *m = recover_census_at(census(*state), "a:1");
     assert_true(m->has_answered);
-    assert_false(m->knows_recover || m->state.node);
+    assert_false(m->has_account || m->state.node);
 }
 
 static void a_node_with_two_addresses_counts_once(void **state)

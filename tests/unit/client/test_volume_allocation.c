@@ -54,13 +54,6 @@ static struct volume_call truncation_of(uint64_t ino, uint64_t size)
     return (struct volume_call){VOLUME_SETATTR, .ino = ino, .set = VOLUME_SET_SIZE, .size = size};
 }
 
-static void set_format(struct world *w, enum format format)
-{
-    w->cluster->view.format = format;
-    fake_view_newer(w->cluster);
-    assert_int_equal(client_view(w->cluster->c)->format, format);
-}
-
 /* ---- the model ---- */
 
 struct slot {
@@ -255,8 +248,6 @@ static void run_seed(uint64_t seed)
     world_drain(model.world);
     if (model.has_limit)
         world_set_limit(w, "600K");
-    if (seed % 7 == 6)
-        set_format(w, FORMAT_ABSENCES - 1);
     ARRAY_FOR_EACH(struct slot, s, model.slots, CALLS)
         s->outcome.done = true;
     mount(w, seed % 3 ? LARGE_CACHE : 0, VOLUME_CREATE);
@@ -366,21 +357,6 @@ static void a_map_that_shows_a_checked_change_is_ignored(void **state)
     world_free(w);
 }
 
-static void an_older_cluster_gets_no_request_for_a_hole_map(void **state)
-{
-    struct world *w = world_new();
-    struct outcome o;
-    set_format(w, FORMAT_ABSENCES - 1);
-    uint64_t ino = cold_image(w, 8 * CHUNK, 4 * CHUNK);
-    ok(w, write_of(ino, CHUNK, 1, 'x'));
-    world_begin(w, (struct volume_call){VOLUME_GETATTR, VOLUME_MAY_ESTIMATE, .ino = ino}, &o);
-    assert_true(o.done);
-    assert_int_equal(ok(w, (struct volume_call){VOLUME_GETATTR, .ino = ino}).file.allocated_bytes, 3 * CHUNK);
-    assert_int_equal(bytes_from_memory(w, ino), 3 * CHUNK);
-    assert_int_equal(w->n_sent[KV_GET], 0);
-    world_free(w);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -389,7 +365,6 @@ int main(void)
         cmocka_unit_test(writes_without_a_stat_soon_stop_loading),
         cmocka_unit_test(a_write_outlives_the_failure_of_its_load),
         cmocka_unit_test(a_map_that_shows_a_checked_change_is_ignored),
-        cmocka_unit_test(an_older_cluster_gets_no_request_for_a_hole_map),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -497,16 +497,6 @@ static void another_member_a_long_pause_or_a_lost_pass_drops_the_maps(void **sta
     assert_int_equal(t.w->n_maps, maps);
 }
 
-static void an_older_cluster_gets_no_request_for_a_map(void **state)
-{
-    t.w->cluster->view.format = FORMAT_DATA_PATH;
-    fake_to(t.w->cluster, t.w->cluster->now + 5 * SECOND);
-    fake_view_newer(t.w->cluster);
-    reads_extents(0);
-    assert_int_equal(t.w->n_maps, 0);
-    assert_reason("old_cluster:");
-}
-
 static void a_lost_volume_gives_no_bytes_of_a_running_read(void **state)
 {
     get_maps();
@@ -625,7 +615,6 @@ int main(void)
         TEST(a_node_that_lags_ends_the_permit_but_keeps_the_maps),
         TEST(a_permit_counts_from_its_request),
         TEST(another_member_a_long_pause_or_a_lost_pass_drops_the_maps),
-        TEST(an_older_cluster_gets_no_request_for_a_map),
         TEST(a_lost_volume_gives_no_bytes_of_a_running_read),
         TEST(a_wrong_checksum_sends_the_read_and_the_next_one_to_the_node),
         TEST(a_hanging_disk_delays_three_reads_and_is_then_left_out),

@@ -10,7 +10,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "fuse/cli/command/old_texts.h"
+#include "fuse/cli/command/text_rows.h"
 #include "fuse/virtual/control/control_tree.h"
 #include "fuse/core/state/errlog.h"
 #include "fuse/core/inode/inode.h"
@@ -359,13 +359,13 @@ static void a_control_file_has_a_path_for_people(void **state)
 static void assert_rows(const char *file, const char *text, const char *wanted)
 {
     struct buf json = {0};
-    json_print(old_rows_json(file, bytes_str(text)), &json);
+    json_print(text_rows_json(file, bytes_str(text)), &json);
     buf_put_u8(&json, 0);
     assert_string_equal((char *)json.data, wanted);
     buf_release(&json);
 }
 
-static void texts_of_old_releases_become_json(void **state)
+static void lines_of_control_files_become_json(void **state)
 {
     assert_rows("moves", "", "[]\n");
     assert_rows("shards", "0 101 serving 7\n", "[{\"shard\": 0, \"group\": 101, \"state\": \"serving\", \"epoch\": 7}]\n");
@@ -373,15 +373,6 @@ static void texts_of_old_releases_become_json(void **state)
                 "[{\"shard\": 3, \"from\": 101, \"why\": \"the disk of \\\\x is full\", \"n\": 1}]\n");
     assert_rows("nodes", "a:1 node=00ab state=up\nb:1 node=1234567890123456\n",
                 "[{\"addr\": \"a:1\", \"node\": \"00ab\", \"state\": \"up\"}, {\"addr\": \"b:1\", \"node\": \"1234567890123456\"}]\n");
-    struct buf json = {0};
-    json_print(old_health_json(bytes_str("degraded\nctl ok\n102 down\nwhy group 102 does not answer\nsurvives ctl 0\nsurvives 102 down\n"
-                          "lost a:1 since=1 groups=ctl,102\ndo echo \"replace 3 b:1\"\n")), &json);
-    buf_put_u8(&json, 0);
-    assert_string_equal((char *)json.data, "{\"health\": \"degraded\", \"groups\": {\"ctl\": \"ok\", \"102\": \"down\"}, "
-                                           "\"why\": [\"group 102 does not answer\"], \"survives\": {\"ctl\": 0, \"102\": \"down\"}, "
-                                           "\"lost\": [{\"addr\": \"a:1\", \"since\": 1, \"groups\": \"ctl,102\"}], "
-                                           "\"do\": [\"echo \\\"replace 3 b:1\\\"\"]}\n");
-    buf_release(&json);
 }
 
 static void numbers_are_names_only_in_their_one_form(void **state)
@@ -419,7 +410,7 @@ int main(void)
         cmocka_unit_test(an_answer_is_counted_in_every_bucket_that_it_is_within),
         cmocka_unit_test(operations_beyond_the_table_are_left_out),
         cmocka_unit_test(every_control_file_is_found_by_the_name_that_it_shows),
-        cmocka_unit_test(texts_of_old_releases_become_json),
+        cmocka_unit_test(lines_of_control_files_become_json),
         cmocka_unit_test(numbers_are_names_only_in_their_one_form),
         cmocka_unit_test(a_control_file_has_a_path_for_people),
         cmocka_unit_test(renames_and_copies_are_told_from_other_calls),

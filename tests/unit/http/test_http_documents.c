@@ -4,7 +4,6 @@
 #include <stdio.h>
 
 #include "http/documents.h"
-#include "http/old_losses.h"
 #include "kv/request.h"
 #include "node/core/stopwatch.h"
 
@@ -146,27 +145,6 @@ static void a_status_of_another_shape_does_not_serve(void **state)
     documents_release(&d);
 }
 
-static enum cluster_state judge_old(const char *losses)
-{
-    struct ctrl_shard shard = {.holder = 101, .wanted = 101, .active = true};
-    struct ctrl_group group = {.gid = 101, .in_config = true, .founded = true, .n = 1};
-    group.members[0] = (struct ctrl_member){.id = 1000, .node = 7, .addr = "h:1"};
-    struct ctrl_view view = {.nshards = 1, .shards = &shard, .n_groups = 1, .groups = &group};
-    struct status s;
-    status_init(&s, &view, NULL, 0);
-    old_losses_judge(&s, bytes_str(losses));
-    enum cluster_state state = problems_state(&s.problems);
-    status_release(&s);
-    return state;
-}
-
-static void the_losses_of_an_old_controller_count(void **state)
-{
-    assert_int_equal(judge_old("survives 101 1\nsurvives 1010 down\nlost h:10 silent_us=1\n"), CLUSTER_SOUND);
-    assert_int_equal(judge_old("survives 101 0\nlost h:1 silent_us=1 groups=101\n"), CLUSTER_DEGRADED);
-    assert_int_equal(judge_old("survives ctl 1\nsurvives 101 down\nlost h:1 silent_us=1\n"), CLUSTER_DOWN);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,7 +157,6 @@ int main(void)
         cmocka_unit_test(latency_is_that_of_the_last_round),
         cmocka_unit_test(the_history_keeps_its_newest_points_in_order),
         cmocka_unit_test(a_status_of_another_shape_does_not_serve),
-        cmocka_unit_test(the_losses_of_an_old_controller_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
