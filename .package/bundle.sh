@@ -36,6 +36,7 @@ check() {
     newest=$(printf '%s\n' "$version" "$before" | sort -V | tail -n 1)
     [ "$newest" = "$version" ] ||
         fail "release $before is installed, and this bundle has the older $version. To go back, see rgkv-upgrade(7)"
+    sh "$here/preinst" install
 }
 
 is_wanted() {

@@ -20,7 +20,8 @@ build=$output/build
 architecture=$(dpkg --print-architecture)
 # Only a person can give an address that lintian accepts.
 maintainer="${DEBFULLNAME:-rgkvfs} <${DEBEMAIL:-$(id -un)@$(hostname -f 2>/dev/null || hostname)}>"
-export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git -C "$source" log -1 --format=%ct 2>/dev/null || stat -c %Y "$source/configure.ac")}
+time_of_sources() { git -C "$source" log -1 --format=%ct 2>/dev/null || stat -c %Y "$source/configure.ac"; }
+export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(time_of_sources)}
 
 # ---- installed below $all, then shared out ----
 
@@ -46,8 +47,9 @@ for package in rgkvd rgkvfs; do
     mkdir -p "$root/DEBIAN"
     for script in postinst prerm postrm; do
         maintainer_script $package $script "$root" /usr >"$root/DEBIAN/$script"
-        chmod 755 "$root/DEBIAN/$script"
     done
+    preinst_script >"$root/DEBIAN/preinst"
+    chmod 755 "$root"/DEBIAN/{pre,post}{inst,rm}
     [ ! -d "$root/etc" ] || find "$root/etc" -type f -printf '/etc/%P\n' | sort >"$root/DEBIAN/conffiles"
 done
 

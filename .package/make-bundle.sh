@@ -104,6 +104,7 @@ for package in rgkvd rgkvfs; do
         maintainer_script $package $script "$top/files" /usr/local >"$top/$package.$script"
     done
 done
+preinst_script >"$top/preinst"
 cp "$source/.package/bundle.sh" "$top"
 echo "$version $processor" >"$top/release"
 # The libraries come before the programs, and bundle.sh keeps that order.

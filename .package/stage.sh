@@ -36,3 +36,11 @@ maintainer_script() {
     sed -e "s/@units@/$units/; s,@prefix@,$4," -e "/^\. functions\.sh$/{r $source/.package/functions.sh" -e 'd;}' \
         "$source/.package/$1.$2"
 }
+
+# Prints preinst, with the floor and the installer's checks for the line that reads them.
+preinst_script() {
+    sed '/^\. floor\.sh$/,$d' "$source/.package/preinst"
+    sh "$source/fuse/install/print-floor.sh" "$source"
+    cat "$source/fuse/install/machine/floor.sh"
+    sed '1,/^\. floor\.sh$/d' "$source/.package/preinst"
+}

@@ -10,7 +10,9 @@
 set -eu
 source=$(cd "$(dirname "$0")/.." && pwd)
 version=$(sed -n 's/^AC_INIT(\[rgkvfs\], \[\(.*\)\])$/\1/p' "$source/configure.ac")
-for part in facts options login check plan network build change conclude remove; do
+floor=$(sh "$source/fuse/install/print-floor.sh" "$source")
+eval "$floor"
+for part in facts options login check survey plan network build change one_stop conclude remove; do
     . "$source/fuse/install/$part.sh"
 done
 
@@ -19,6 +21,7 @@ install_all() {
     build_all
     check_packages
     announce_plan
+    get_consent
     change_all
     verify_all
     conclude

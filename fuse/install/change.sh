@@ -14,24 +14,32 @@ copy_files() {
     done
 }
 
+announce_installation() {
+    local verb=installing
+    if has "$1" release; then verb="upgrading from $(fact "$1" release) to"; fi
+    heading "$1" "$verb $version ($(fact "$1" kind))"
+}
+
+finish_on() {
+    local services=''
+    has "$1" action || services=$(facts "$1" service) # The services of a purged machine still lack their settings.
+    run "$1" finish "$version" "$services" && return
+    [ $? = 3 ] && set_fact "$1" failure "mounts on $(name_of "$1") wait for their cluster, and still run the old" \
+        "program. Start the nodes, and run the same command again"
+}
+
 install_on() {
-    local kind verb=installing services=''
     set_fact "$1" installed yes
     if ! has_this_build "$1"; then
-        kind=$(fact "$1" kind)
-        if has "$1" release; then verb="upgrading from $(fact "$1" release) to"; fi
-        heading "$1" "$verb $version ($kind)"
-        run "$1" prepare && copy_files "$1" && run "$1" "install_$kind" || return
+        announce_installation "$1"
+        run "$1" prepare && copy_files "$1" && run "$1" "install_$(fact "$1" kind)" || return
     elif has "$1" upgrading; then
         heading "$1" "finishing the installation"
     else
         echo "== $(name_of "$1") has this build already."
         return
     fi
-    has "$1" action || services=$(facts "$1" service) # The services of a purged machine still lack their settings.
-    run "$1" finish "$version" "$services" && return
-    [ $? = 3 ] && set_fact "$1" failure "mounts on $(name_of "$1") wait for their cluster, and still run the old" \
-        "program. Start the nodes, and run the same command again"
+    finish_on "$1"
 }
 
 # A machine whose upgrade was interrupted, or whose node is down or sick, comes first: the cluster may need that machine
@@ -171,18 +179,14 @@ restart_after_removal() {
     [ -n "$sponsor" ] || sponsor=$(those_with role member | first)
 }
 
-lacks_tokens() { has "$1" role member && is_in_cluster "$1" && is_newer 0.12.0 "$(fact "$1" release)"; }
-
-# New machines join before the upgrade if the cluster supports tokens, because a dead machine may have to be replaced
-# before another node can restart.
+# New machines join before the other nodes restart in turn, because a dead machine may have to be replaced first.
+# Purged machines return before the one stop waits for a quorum, because the quorum may need them.
 change_all() {
-    if [ -z "$mountpoint" ]; then
-        upgrade_all
-        return
-    fi
-    [ -z "$(those lacks_tokens)" ] || upgrade_all
-    set_up_all
+    raise_all
+    [ -z "$mountpoint" ] || set_up_all
+    finish_one_stop
     upgrade_all
+    [ -n "$mountpoint" ] || return 0
     restart_after_removal
     enable_plugins
 }

@@ -33,9 +33,11 @@ check_mount_points() {
 }
 
 # A node without a majority cannot tell whether its restart is safe, unless the plan brings the majority back first.
+# The one stop needs no majority, and may bring back the majority of the nodes that are upgraded already.
 check_isolated_nodes() {
     local machine
     for machine in $(those_with role isolated); do
+        if is_in_one_stop "$machine" || { any_has below_floor && has "$machine" release "$version"; }; then continue; fi
         [ -n "$mountpoint" ] && [ -n "$sponsor" ] && has "$sponsor" action resume ||
             refuse "$machine" "$(fact "$machine" trouble). Remove that cause, or stop the node first" \
                 "(systemctl stop rgkvd): a stopped node needs no check"
@@ -71,9 +73,12 @@ weigh_obstacles() {
     done
 }
 
+lacks_facts() { ! has "$1" role; }
+
 check_all() {
     ask_all look "$mountpoint" "$data" "$given_addresses"
     choose_kinds
+    [ -n "$(those lacks_facts)" ] || check_other_machines
     if ! any_has refusal; then # A plan needs the facts of all machines.
         make_plan
         check_isolated_nodes
@@ -90,5 +95,4 @@ check_all() {
     end_if_refused
     show_facts warning 'Warning for '
     show_facts remount 'After the upgrade, remount on '
-    show_facts goes_first 'Upgraded before its node, on '
 }

@@ -87,6 +87,9 @@ show_notes() {
     if $wants_rejoin && [ -z "$(those has_rejoined)" ]; then
         echo "--rejoin has no effect: no named machine was removed from this cluster."
     fi
+    if $has_consent && [ -z "$(those is_in_one_stop)" ]; then
+        echo "--yes has no effect: no node needed the one stop."
+    fi
     if [ -n "$dead_machine" ] && [ -z "$dead_address" ]; then
         printf '%s\n' "--replace has no effect: the cluster has no member $dead_machine."
     fi

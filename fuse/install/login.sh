@@ -132,6 +132,7 @@ run() {
     local machine="$1"
     shift
     as_root "$machine" sh -s "$1" <<SCRIPT
+$floor
 $(cat "$source"/fuse/install/machine/*.sh)
 { begin; $(quote_all "$@"); } </dev/null
 SCRIPT

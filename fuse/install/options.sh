@@ -6,10 +6,11 @@ mountpoint=''      # --cluster
 data=''            # --data
 given_addresses='' # --address, with spaces between the values
 dead_machine=''    # --replace
+has_consent=false  # --yes
 wants_rejoin=false
 wants_removal=false
 
-usage="usage: sh fuse/install.sh [--cluster MOUNTPOINT [OPTION]...] [--bundle FILE]... [HOST...]
+usage="usage: sh fuse/install.sh [--cluster MOUNTPOINT [OPTION]...] [--bundle FILE]... [--yes] [HOST...]
        sh fuse/install.sh --remove HOST..."
 
 help() {
@@ -25,6 +26,7 @@ A HOST is what you type after ssh, such as second or admin@10.0.0.2. It needs ro
     --replace DEAD       a new machine takes the place of this dead machine at once
     --rejoin             machines that were removed from the cluster return as new members
   --bundle FILE          a bundle that was built elsewhere, for the machines with its processor
+  --yes                  agree to stop all nodes at once, if their data is too old for an upgrade one at a time
   --remove               uninstall rgkvfs from each HOST, but keep data, secret and passwords; this machine is localhost
 
 You can interrupt the command and run it again. man/rgkv-install.7.md has the details.
@@ -95,8 +97,8 @@ set_option() {
 
 check_combination() {
     if $wants_removal; then
-        [ -z "$mountpoint$data$given_addresses$dead_machine$(given_bundles)" ] && ! $wants_rejoin ||
-            wrong_usage "--remove takes no other option"
+        [ -z "$mountpoint$data$given_addresses$dead_machine$(given_bundles)" ] && ! $wants_rejoin &&
+            ! $has_consent || wrong_usage "--remove takes no other option"
         [ "$machines" != 0 ] || wrong_usage "--remove needs the name of each machine. This machine is $(name_of 0)"
     elif [ -z "$mountpoint" ]; then
         [ -z "$data" ] || wrong_usage "--data needs --cluster"
@@ -116,6 +118,7 @@ parse_options() {
             shift
             ;;
         --*=*) set_option "${1%%=*}" "${1#*=}" ;;
+        --yes) has_consent=true ;;
         --rejoin) wants_rejoin=true ;;
         --remove) wants_removal=true ;;
         -h | --help) help && exit ;;

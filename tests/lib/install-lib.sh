@@ -24,7 +24,8 @@ pack() { flock "$build/packed-for-tests.lock" env -u MAKEFLAGS make -s -C "$buil
 # The clone's Makefile is empty, so make finds its targets finished, and can compile nothing.
 add_clone() {
     pack && mkdir -p "$built"/{deb,bundle} && touch "$built"/{Makefile,deb/made,bundle/made} &&
-        tar -C "$source" -c configure configure.ac fuse tests/packages.sh | tar -C "$root$clone" -x &&
+        tar -C "$source" -c configure configure.ac fuse src/base/format.h tests/packages.sh |
+        tar -C "$root$clone" -x &&
         copy_build "$packed"
 }
 copy_build() { cp "$1"/deb/*.deb "$built/deb" && cp "$1"/bundle/*.tar.gz "$built/bundle"; }
@@ -81,7 +82,7 @@ refuses() {
 # on_terminal COMMAND…: runs in the clone, and types one of $answers at each prompt. It fails if the command fails, or
 # does not ask once for each answer. A terminal would echo whatever is typed before a prompt.
 answers=()
-n_prompts() { grep -c ' for sudo on .*: ' "$work/said"; }
+n_prompts() { grep -cE ' for sudo on .*: |\[y/N\] ' "$work/said"; }
 type_answers() {
     local n=0
     until [ -e "$work/ended" ]; do

@@ -1,47 +1,35 @@
 #!/bin/bash
-# fuse/install.sh on Debian 12, Debian 13 and a system without apt: upgrades of old releases, an interruption at each
+# fuse/install.sh on Debian 12, Debian 13 and a system without apt: the upgrade of 0.16.0, an interruption at each
 # step, power cuts, the roles of machines, and removal. Without an argument all parts run, each on new machines.
 #
-#     tests/long/install.sh [PART]      upgrade, container, old_mounts, roles, refusals, troubles, power_cuts,
-#                                       sigint or sigkill
+#     tests/long/install.sh [PART]      upgrade, container, roles, refusals, troubles, power_cuts, sigint or sigkill
 #
-# RGKVFS_OLD_PACKAGES=DIR keeps the packages of old releases for the next time, and RGKVFS_TRIXIE=DIR keeps Debian 13.
+# RGKVFS_TRIXIE=DIR keeps Debian 13 for the next time. tests/releases/one-stop-0.15.0.sh upgrades older clusters.
 set -euo pipefail
 if [ $# = 0 ]; then
-    for part in upgrade container old_mounts roles refusals troubles power_cuts sigint sigkill; do
+    for part in upgrade container roles refusals troubles power_cuts sigint sigkill; do
         echo "==== $part"
         "$0" $part
     done
     exit
 fi
 
-old=$(realpath -m "${RGKVFS_OLD_PACKAGES:-${top_builddir:-.build/dev}/old-packages}")
 with_debian13=true
 with_network() {
-    local pack release directory
-    pack=$(dirname "$0")/../tools/build-release-debs.sh
-    for release in 0.4.1 0.13.0; do
-        directory=releases/$release
-        [ ! -d "$old/$release" ] || continue
-        make -s -C "${top_builddir:-.build/dev}" $directory/rgkvfs &&
-            "$pack" $release "$old/$release" --build "${top_builddir:-.build/dev}/$directory" || return 1
-    done
-    [ -d "$old/0.13.0-debian13" ] || "$pack" 0.13.0 "$old/0.13.0-debian13" --system "$RGKVFS_TRIXIE"
+    local build=${top_builddir:-.build/dev}
+    make -s -C "$build" releases/0.16.0/rgkvfs || return 1
+    [ -d "$build/old-packages/0.16.0-debian13" ] || "$(dirname "$0")/../tools/build-release-debs.sh" 0.16.0 \
+        "$build/old-packages/0.16.0-debian13" --system "$RGKVFS_TRIXIE"
 }
-. "$(dirname "$0")/../lib/install-lib.sh"
+. "$(dirname "$0")/../lib/old-install-lib.sh"
 . "$(dirname "$0")/../lib/busy-postgres-lib.sh"
 
 start() {
     distros_start "$@"
     step "kv1 has a clone" add_clone
 }
-quietly() { "$@" </dev/null >"$work/said" 2>&1 || { cat "$work/said" && return 1; }; }
-# install_old DIRECTORY MACHINE
-install_old() { cp "$old/$1"/*.deb "$work/$2/root/root/" && quietly on "$2" sh -c 'dpkg -i /root/rgkv*.deb'; }
-# connect MACHINE OPTION…
-connect() { quietly on "$1" rgkvfs connect "${@:2}" "$(on 1 rgkvfs token)" /mnt/kv; }
 
-# ---- upgrades of old releases ----
+# ---- the upgrade of the previous release ----
 
 runs_this_release() {
     on "$1" grep -q "^10\.0\.0\.$1:7400 .* version=$version " /mnt/kv/.ctrl/nodes &&
@@ -58,8 +46,9 @@ upgrade() {
     local i before
     start debian12 debian13 debian12 bare
     step "kv1 has the build directory" share_build 1 "$build"
-    for i in 1 3; do step "kv$i has 0.13.0" install_old 0.13.0 $i; done
-    step "kv2 has Debian 13's packages of 0.13.0" install_old 0.13.0-debian13 2
+    step "0.16.0 is packed" pack_old 0.16.0 "$build/releases/0.16.0"
+    for i in 1 3; do step "kv$i has 0.16.0" install_old 0.16.0 $i; done
+    step "kv2 has Debian 13's packages of 0.16.0" install_old 0.16.0-debian13 2
     step "a cluster" runs rgkvfs init /mnt/kv
     for i in 2 3; do step "kv$i joins" connect $i; done
     step "the plug-in" quietly on 3 rgkvfs plugin enable
@@ -68,7 +57,7 @@ upgrade() {
     before=$(for i in 1 2 3; do mount_of $i; done)
 
     step "the upgrade" installs_from_build_directory kv2 kv3
-    step "names both releases" said "kv2: upgrading from 0.13.0 to $version (bundle)"
+    step "names both releases" said "kv2: upgrading from 0.16.0 to $version (bundle)"
     for i in 1 2 3; do step "kv$i runs this release" runs_this_release $i; done
     step "the mounts are the same processes" test "$(for i in 1 2 3; do mount_of $i; done)" = "$before"
     for i in 1 3; do step "kv$i has the packages" has_packages $i; done
@@ -104,35 +93,6 @@ container() {
     step "includes the volume's mount" said "/run/rgkvfs-volumes/db: upgraded from"
     step "both run that build" all runs_build second
     step "the database has noticed nothing" busy_postgres_end
-}
-
-old_mounts() {
-    start debian12 debian12
-    step "kv2 has 0.4.1" install_old 0.4.1 2
-    step "with a node and a mount" quietly on 2 sh -ec '
-        echo RGKVD_OPTIONS=\"--listen 10.0.0.2:7400 --controllers 10.0.0.2:7400\" >/etc/default/rgkvd
-        echo RGKVFS_CONTROLLERS=10.0.0.2:7400 >/etc/default/rgkvfs
-        mkdir /mnt/kv
-        systemctl enable --now rgkvd rgkvfs@mnt-kv
-        echo "101 10.0.0.2:7400" >/mnt/kv/.ctrl/join
-        cat /mnt/kv/.ctrl/settled'
-    step "a program keeps a file open" start_writer /mnt/kv 2
-    step "the upgrade" installs kv2
-    step "names the remount before the first change" \
-        grep -q "^After the upgrade, remount on kv2: /mnt/kv " <(sed '/^== /,$d' "$work/said")
-    step "and at the end" said "Still to remount on kv2: /mnt/kv "
-    step "the old mount has gone on working" writers_end_well
-    step "the remount" on 2 systemctl restart rgkvfs@mnt-kv
-    step "kv2 runs this release" runs_this_release 2
-    step "a second run" installs kv2
-    step "names no remount" said_not remount
-
-    step "kv1 has 0.13.0" eval 'reset 1 && add_clone && install_old 0.13.0 1'
-    step "with a cluster and passwords" runs sh -ec 'rgkvfs init /mnt/kv
-        echo "# password" | tee /etc/default/rgkvfs-backup /etc/default/rgkvfs-notify'
-    step "--remove takes that release, too" ends_with 0 --remove kv1
-    step "without its advice" eval 'said "secret is kept" && said_not "rm -rf"'
-    step "and keeps the passwords" test -s "$root/etc/default/rgkvfs-backup" -a -s "$root/etc/default/rgkvfs-notify"
 }
 
 # ---- roles ----
@@ -349,7 +309,7 @@ interruptions() {
 }
 
 case $1 in
-upgrade | container | old_mounts | roles | refusals | troubles | power_cuts) "$1" ;;
+upgrade | container | roles | refusals | troubles | power_cuts) "$1" ;;
 sigint) interruptions INT debian13 ;;
 sigkill) interruptions KILL bare ;;
 *) echo "there is no part $1" && exit 2 ;;

@@ -27,8 +27,7 @@ needs="group 101 needs this node"
 far="follower done_bytes=0 total_bytes=104857600"
 
 expect can_restart "" "$(can_lose 1)" leader follower follower
-expect can_restart "" "" leader follower follower
-expect can_restart "$needs, m3 is silent" "" leader follower silent
+expect can_restart "$needs, m3 is silent" "$(can_lose 0)" leader follower silent
 expect can_restart "$needs, m3 is far behind" "$(can_lose 1)" leader follower "$far"
 expect can_restart "$needs, m3 has the problem disk_full" "$(full 1 m3)" leader follower follower
 expect can_restart "$needs" "$(can_lose 0)" leader follower follower
@@ -36,7 +35,7 @@ expect can_restart "" "$(full 0 m1)" follower leader follower
 expect can_restart "$needs, m3 is silent" "$(full 0 m1)" follower leader silent
 expect can_restart "" "$(can_lose 0)" "$far" leader follower
 expect can_restart "" "$(can_lose 1)" leader follower follower follower silent
-expect can_restart "$needs, m4 is silent, m5 is silent" "" leader follower follower silent silent
+expect can_restart "$needs, m4 is silent, m5 is silent" "$(can_lose 0)" leader follower follower silent silent
 expect can_restart "" "$(can_lose 0)" leader "follower role=learner"
 expect can_restart "" "$(can_lose 0)" "follower role=learner" leader follower silent
 

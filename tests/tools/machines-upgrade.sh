@@ -1,5 +1,5 @@
 #!/bin/bash
-# Runs the commands of "Upgrading by hand" on three systems with systemd. They run release 0.1.0 as its
+# Runs the commands of "Upgrading by hand" on three systems with systemd. They run release 0.16.0 as its
 # manual describes. They are upgraded one by one, by `make install` and by packages, while appends run on a mount; one
 # is rolled back on the way. Then the mounts are upgraded, and the cluster gets keys.
 #
@@ -16,12 +16,12 @@ old=${RGKVFS_OLD:-}
 [ -n "$old" ] || [ -n "${RGKVFS_FULL:-}" ] || skip "RGKVFS_OLD does not name a build of the old release"
 if [ -z "$old" ]; then
     old=$work/build
-    step "release 0.1.0 is built" sh "$source/tests/tools/build-release.sh" 0.1.0 "$old"
+    step "release 0.16.0 is built" sh "$source/tests/tools/build-release.sh" 0.16.0 "$old"
 fi
 step "and installed in a directory" make -s -C "$old" install DESTDIR="$work/old" >/dev/null 2>&1
 machines_start
 
-# ---- three machines with release 0.1.0 ----
+# ---- three machines with release 0.16.0 ----
 
 all_old=10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400
 install_old() { # what `make install && systemctl daemon-reload` does there
@@ -36,7 +36,7 @@ begin_old() {
     on "$1" systemctl enable --now rgkvd 2>/dev/null
 }
 mount_old() { on "$1" systemctl enable --now rgkvfs@mnt-kv 2>/dev/null; }
-step "three nodes of 0.1.0" all begin_old
+step "three nodes of 0.16.0" all begin_old
 step "and their mounts" all mount_old
 join_old() {
     on 1 sh -c "echo '101 ${all_old//,/ }' >/mnt/kv/.ctrl/join && cat /mnt/kv/.ctrl/settled" &&
@@ -68,12 +68,13 @@ by_package() { # It also runs the clean-up command that the package prints.
     cp "$packages"/*.deb "$work/$1/root/"
     on "$1" sh -ec "$(typed "$page" 'dpkg -i' | sed 's/.*# or: //')" </dev/null >"$work/$1/dpkg" 2>&1 ||
         { cat "$work/$1/dpkg"; return 1; }
-    on "$1" sh -ec "$(grep '^  rm ' "$work/$1/dpkg")"
+    on "$1" sh -ec "$(grep '^  xargs rm ' "$work/$1/dpkg")"
 }
 step "make install on the first machine" by_make 1
 step "its node runs $new" restart 1 "$new"
-step "it goes back" install_old 1
-step "and runs 0.1.0" restart 1 0.1.0
+go_back() { on "$1" make -C /.build/quickstart uninstall >/dev/null && install_old "$1"; }
+step "it goes back" go_back 1
+step "and runs 0.16.0" restart 1 0.16.0
 step "make install once more" by_make 1
 step "and runs $new again" restart 1 "$new"
 step "packages on the second" by_package 2
@@ -90,17 +91,15 @@ no_append_was_missed() {
     on 3 sh -c 'seq "$(cat /run/done)" | cmp - /mnt/kv/log && wc -l /mnt/kv/log'
 }
 step "no append failed or was lost" no_append_was_missed
-asks_for_remount() {
-    local said
-    ! said=$(types "$1" "$page" 'rgkvfs upgrade' 2>&1) && [[ $said == *"needs a remount"* ]] &&
-        ! on "$1" systemctl reload rgkvfs@mnt-kv 2>/dev/null && on "$1" grep -q hello /mnt/kv/greeting
+upgrade_mount() {
+    types "$1" "$page" 'rgkvfs upgrade' && on "$1" grep -q " $new" /mnt/kv/.ctrl/version &&
+        on "$1" grep -q hello /mnt/kv/greeting
 }
-step "the old mounts ask for a remount, and go on" all asks_for_remount
+step "the mounts are upgraded in place" all upgrade_mount
 mount_again() {
-    types "$1" "$page" 'systemctl restart rgkvfs@mnt-kv' && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ] &&
-        on "$1" test -e /mnt/kv/.ctrl/help
+    types "$1" "$page" 'systemctl restart rgkvfs@mnt-kv' && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]
 }
-step "the mounts" all mount_again
+step "and can be mounted again" all mount_again
 
 # ---- rgkv-upgrade(7), "Give a cluster a secret" ----
 

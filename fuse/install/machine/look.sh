@@ -1,14 +1,15 @@
 # shellcheck shell=sh
-# `look`, the first check of a machine. Beside the facts of role.sh, network.sh and node.sh it reports:
+# `look`, the first check of a machine. Beside the facts of role.sh, network.sh, node.sh and survey.sh it reports:
 #
 #     identity, host_name          the identity is equal only if two names lead to one machine
 #     system, processor, builds    the distribution, `uname -m`, and whether the machine can build rgkvfs
 #     release, in_usr_local        what is installed, and whether outside of packages
 #     packages_sum, bundle_sum     a checksum of the installed build
 #     upgrading, untested          the markers of upgrade.sh and setup.sh
+#     one_stop                     the marker of one_stop.sh
 #     stopped_by_removal           remove.sh has stopped units, which --cluster starts again
 #     mounted                      the mount point of --cluster has a mount of rgkvfs
-#     remount, goes_first          sentences about mounts of old releases
+#     remount                      a sentence for each mount that cannot be upgraded in place
 #     engine                       each container engine
 #     plugin_is_decided            the plug-in is enabled, or the user has disabled it
 #     service                      each unit that must run at the end
@@ -60,30 +61,18 @@ report_installation() {
     [ ! -e /usr/local/lib/rgkvfs/contents ] || report bundle_sum "$(md5sum </usr/local/lib/rgkvfs/contents)"
     [ "$(dpkg-query -W -f '${db:Status-Status} ' rgkvd rgkvfs 2>/dev/null)" != "installed installed " ] ||
         report packages_sum "$(for name in rgkvd rgkvfs; do dpkg-query --control-show $name md5sums; done | md5sum)"
-    for marker in upgrading untested stopped_by_removal; do
+    for marker in upgrading one_stop untested stopped_by_removal; do
         if has_marker $marker; then report $marker yes; fi
     done
     [ ! -e $removed ] || report stopped_by_removal yes
 }
 
-# Mounts have had a socket for upgrades since 0.8.0. Releases before 0.12.0 let root mount without a key file, which a
-# newer node refuses.
+# A mount can be upgraded in place only through its socket.
 report_mounts() {
-    local keyless=''
-    if is_older "$(release_of rgkvd)" 0.12.0 && [ -n "$(node_sockets)" ] && [ ! -e /etc/rgkvfs/key ] &&
-        ! is_insecure; then
-        keyless=yes
-    fi
     awk '/ - fuse\.rgkvfs / && !seen[$3]++ { user = $0; sub(/.*user_id=/, "", user); print $3, user + 0, $5 }' \
         /proc/self/mountinfo | while read -r device user path; do
-        if [ -S "/run/rgkvfs/$device" ] || [ -S "/tmp/rgkvfs-$user/$device" ]; then
-            [ "$keyless$user" != yes0 ] || report goes_first "$path, because it may have no key file"
-        elif [ "$keyless$user" = yes0 ]; then
-            report refusal "the old mount $path cannot be upgraded in place, and the new node refuses it" \
-                "without a key file. Unmount it first, or copy the cluster's key to /etc/rgkvfs/key and remount it"
-        else
+        [ -S "/run/rgkvfs/$device" ] || [ -S "/tmp/rgkvfs-$user/$device" ] ||
             report remount "$path cannot be upgraded in place. End its programs, and mount it again"
-        fi
     done
 }
 
@@ -117,6 +106,7 @@ look() {
     check_system
     report_installation
     [ -d /run/systemd/system ] || return 0
+    survey "$2"
     report_mounts
     report_engines
     { expected_services && marked_services; } | sort -u | report_lines service

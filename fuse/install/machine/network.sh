@@ -11,6 +11,7 @@
 
 host_of() { printf '%s\n' "$1" | sed 's/^\[\(.*\)\]:[0-9]*$/\1/; s/^\([^:]*\):[0-9]*$/\1/'; }
 resolve() { getent ahosts -- "$(host_of "$1")" | awk '!seen[$1]++ { print $1 }'; }
+first_ip() { resolve "$1" | head -n 1 | grep . || host_of "$1"; }
 with_port() { case $1 in *:*) echo "[$1]:$port" ;; *) echo "$1:$port" ;; esac; }
 
 source_toward() { ip route get "$1" 2>/dev/null | sed -n 's/.* src \([^ ]*\).*/\1/p'; } # It sends nothing.

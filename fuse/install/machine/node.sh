@@ -62,9 +62,14 @@ read_view() {
     view=$(summarize_json && echo "$view" | grep -v ^json:)
 }
 
-# Prints the lines "can_lose GROUP N" and "sick ADDRESS KIND". Release 0.1.0 reports neither, and 0.4.1 only the first.
-# The line "down" means that some files cannot be used.
+# Prints the lines "can_lose GROUP N", "sick ADDRESS KIND", "format N" and "mount IP HOST RELEASE STATE DIRECTORY". The
+# line "down" means that some files cannot be used, and "lists_mounts" that no mount is missing. A cluster below the
+# floor may report none of these.
 summarize_json() {
+    echo "$view" | sed -n 's/.*"cluster":{[^}]*"format":\([0-9]*\).*/format \1/p'
+    if echo "$view" | grep -q '"mounts":\[.*"mounts_omitted":0[,}]'; then echo lists_mounts; fi
+    echo "$view" | sed 's/{"host":/\n/g' | sed -nE 's/^([^,]*),"addr":([^,]*),"version":([^,]*),.*,"directory":(.*),'\
+'"volume_lost":[a-z]*,"state":("[a-z]*").*/mount \2 \1 \3 \5 \4/p' | tr -d '"'
     if echo "$view" | grep -q '"state":"down"'; then echo down; fi
     echo "$view" | grep -o '"survives":{[^}]*' | tr ',{' '\n\n' | sed -n 's/^"\(.*\)":\(..*\)/can_lose \1 \2/p'
     echo "$view" | grep -oE '"kind":"(disk_(fails|hangs|full)|replica_[a-z_]*)","state":"degraded","machine":"[^"]*' |
@@ -99,7 +104,7 @@ field() { echo "$own" | sed -n "s/.* $1=\([^ ]*\).*/\1/p"; }
 cluster_id() { echo "$view" | sed -n 's/^status:cluster \([0-9a-f]*\).*/\1/p'; }
 
 # Prints "STATE NODE ADDRESS HOST" for each machine that the cluster relies on: the members of groups, and the spares
-# that run. STATE is up or silent. Old releases have no file `machines`.
+# that run. STATE is up or silent. A cluster below the floor may lack the file `machines`.
 listed_machines() {
     echo "$view" | awk '
         { split("", f); for (i = 2; i <= NF; i++) if (split($i, pair, "=") == 2) f[pair[1]] = pair[2]; id = f["node"] }

@@ -20,16 +20,14 @@ mount_points() { findmnt -rn -t fuse.rgkvfs -o TARGET | tac; }
 unescape() { env printf %b "$1"; }
 
 # Prints "NAME HOST" for each volume that has an owner. An owner that has been silent for 9 s has lost its lease, and is
-# skipped. Old releases have no volumes.
+# skipped.
 owned_volumes() {
     local volumes
-    volumes=$(in_own_mount 40 ro,timeout=5 '[ ! -e volumes ] || cat volumes') || return
+    volumes=$(in_own_mount 40 ro,timeout=5 'cat volumes') || return
     printf '%s\n' "$volumes" | sed -n '/ silent_s=[0-8] /s/ owner=\([^ ]*\) .*/ \1/p'
 }
 
 # ---- the check ----
-
-first_ip() { resolve "$1" | head -n 1 | grep . || host_of "$1"; }
 
 report_listing() {
     local at host
@@ -62,7 +60,9 @@ check_volumes() {
 look_for_removal() {
     report_identity
     lock
-    if [ -e $bundle_script ] || [ -n "$(our_packages)" ]; then
+    if has_program rgkvfs && is_older "$(release_of rgkvfs)" "$floor_release"; then
+        report refusal "its release is older than $floor_release. Upgrade it first, or remove it as its own manual says"
+    elif [ -e $bundle_script ] || [ -n "$(our_packages)" ]; then
         report removable yes
         check_volumes
         if [ -n "$(node_sockets)" ] || has_node_settings; then report_listing; else own_ips | report_lines idle_ip; fi
@@ -134,9 +134,12 @@ mounting_services() {
     done
 }
 
-# Prints the units of the mounts in /etc/fstab. Stopping them also stops the services that require them.
+# fstab_units [OPTION…]: prints the units of the mounts in /etc/fstab that findmnt selects with these options. Stopping
+# them also stops the services that require them.
+# shellcheck disable=SC2120 # setup.sh passes options.
 fstab_units() {
-    findmnt -n --fstab -t rgkvfs,fuse.rgkvfs -l -o TARGET | xargs -r -d '\n' systemd-escape --path --suffix=mount
+    findmnt -n --fstab -t rgkvfs,fuse.rgkvfs -l -o TARGET "$@" |
+        xargs -r -d '\n' systemd-escape --path --suffix=mount
 }
 
 # with_dependents UNIT…: of these units and of all that stop with them, prints those that run or wait for their start.
@@ -205,24 +208,10 @@ await_released_volumes() {
 
 allow_removal() { put_marker removing; }
 
-# purge COMMAND…: runs the purge command, and prints its messages about kept files. The purge of an older release
-# deletes or renames files of the administrator, and advises commands that delete more than they say. So this function
-# saves and restores those files, and filters out that advice.
+# purge COMMAND…: runs the purge command, and prints its messages about kept files.
 purge() {
-    # shellcheck disable=SC2016 # The inner shell expands it.
-    run_detached sh -c '
-        files=$(grep -Ls "^# Written by rgkvfs" /etc/default/rgkvfs[@-]* /etc/systemd/system/*.service.d/rgkvfs.conf)
-        [ -z "$files" ] || cp -a --parents $files "$0" || exit
-        "$@"
-        status=$?
-        for file in $(cd "$0" && find etc ! -type d 2>/dev/null); do
-            [ -e /$file ] || { cp -a "$0/$file" /$file && rm -f /$file.disabled; } || exit
-        done
-        rm -rf "$0/etc"
-        exit $status' $removed "$@" || fail "rgkvfs cannot be removed"
-    tr -d '\r' <$log | sed -nE 's/\. To delete it.*: (rm -rf|find) .*//; s/(rgkvfs[@-][^ ]*) is deleted/\1 is kept/
-        s/ is renamed to rgkvfs.conf.disabled/ is kept/
-        s/^rgkv(d|fs): //p' | awk '!seen[$0]++'
+    run_detached "$@" || fail "rgkvfs cannot be removed"
+    tr -d '\r' <$log | sed -nE 's/^rgkv(d|fs): //p' | awk '!seen[$0]++'
 }
 
 uninstall() {
@@ -241,7 +230,7 @@ uninstall() {
     [ -z "$packages" ] || purge env DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 \
         apt-get -q -y -o DPkg::Lock::Timeout=600 --allow-change-held-packages --no-auto-remove purge $packages
     [ ! -e $bundle_script ] || purge sh $bundle_script purge
-    find /etc/systemd/system -mindepth 2 -name 'rgkv*' -xtype l -delete # Old releases leave their units enabled.
     systemctl reset-failed 'rgkv*'
     rm -rf $state $drop_in
+    remove_hold
 }

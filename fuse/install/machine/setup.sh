@@ -56,10 +56,10 @@ init() {
     end_setup founding "$1"
 }
 
-# Tokens need the new format, to which a cluster changes a moment after its last upgrade.
+# A cluster whose nodes have just started issues tokens only after its elections.
 has_token() { token=$(rgkvfs token --ttl 600 2>&1) || { why=$token && return 1; }; }
 token() {
-    retry_until_stalled 10 has_token >&2 || fail "$why"
+    retry_until_stalled 30 has_token >&2 || fail "$why"
     report token "$token"
 }
 
@@ -104,6 +104,11 @@ report_started_node() {
 start_enabled_mounts() {
     put_marker services "$(enabled_mounts)"
     enabled_mounts | xargs -r -d '\n' systemctl --no-block start
+}
+
+start_fstab_mounts() {
+    put_marker services "$(fstab_units -O nonoauto)"
+    fstab_units -O nonoauto | xargs -r -d '\n' systemctl --no-block start
 }
 
 # replace ADDRESS: this machine takes the place of the member at that address.

@@ -1,13 +1,20 @@
 # shellcheck shell=sh
 # The steps that install the programs: prepare, then install_packages or install_bundle, then finish. The marker
 # `upgrading` lasts until the end of finish, and has the word "node" if the node ran at the beginning.
+# The marker `mounts_stopped` says that the user had to stop the machine's mounts, because they were too old.
+
+make_room() {
+    lock
+    put_marker services "$(expected_services)"
+    if has_program rgkvfs && is_older "$(release_of rgkvfs)" "$floor_release"; then put_marker mounts_stopped; fi
+    rm -rf $state/files
+    mkdir -p $state/files
+}
 
 prepare() {
     lock
     check_restart
-    put_marker services "$(expected_services)"
-    rm -rf $state/files
-    mkdir -p $state/files
+    make_room
 }
 
 begin_upgrade() {
@@ -38,8 +45,7 @@ install_package() {
     show_upgrades_and_warnings
 }
 
-# The mounts go first, because a new node may refuse an old mount. apt can take long, so check_restart runs again before
-# the node's package.
+# apt can take long, so check_restart runs again before the node's package.
 install_packages() {
     begin_upgrade
     install_package rgkvfs
@@ -89,10 +95,10 @@ finish() {
         [ "$(release_of $program)" = "$1" ] || fail "$program does not report release $1: $($program --version 2>&1)"
     done
     finish_node "$1"
-    for _ in 1 2 3; do mounts_are_upgraded && break; done
+    for _ in 1 2 3; do mounts_are_upgraded && break; sleep 1; done
     case $(node_sockets):$why in :*"a call still waits"*) echo "$why" && exit 3 ;; esac
     [ -z "$why" ] || fail "a mount still runs the old program: $why"
+    if has_marker mounts_stopped; then start_enabled_mounts && start_fstab_mounts || exit; fi
     await_services "$2"
-    forget files
-    forget upgrading
+    for marker in files mounts_stopped one_stop upgrading; do forget $marker; done
 }

@@ -68,7 +68,7 @@ restarted='our %nrconf = (restart => "l"); do "/etc/needrestart/conf.d/rgkvfs.co
 step "needrestart may restart no mount" test "rgkvd.service rgkvfs-plugin.service rgkvfs-csi.service" = \
     "$(on 1 perl -e "$restarted" rgkv{d,fs@mnt-kv,fs-volume@db,fs-plugin,fs-csi,fs-backup}.service)"
 
-# ---- an upgrade under a pod, and under a mount of an older release, which has started no other unit ----
+# ---- an upgrade under a pod ----
 
 builddir=$build rgkvfs=''
 . "$source/tests/lib/csi-lib.sh"
@@ -84,14 +84,11 @@ start_pod() {
 }
 step "the driver gives a pod a volume" start_pod
 
-stop_order=(rgkvfs-mounted@mnt-kv.target rgkvfs-going-down.service)
-on 1 systemctl stop "${stop_order[@]}"
 old_driver=$(driver InvocationID)
 step "the packages are upgraded" install_packages
 step "that restarts the driver" test "$(driver InvocationID)" != "$old_driver"
 step "which serves again" serves $k0s
 step "in the directory that the sidecars have bound" test "$(sidecars_directory)" = "$directory"
-for unit in "${stop_order[@]}"; do step "that starts $unit" wait_until 30 on 1 systemctl is-active "$unit"; done
 
 # ---- a shutdown, at which the kubelet unmounts nothing ----
 

@@ -1,12 +1,9 @@
 #!/bin/bash
 # Takes the recipes for a standby and for Samba through a boot, an upgrade, a fail-over, a removal and a return. A small
-# script stands in for Samba. RGKVFS_FULL=1 runs Samba itself if `tests/packages.sh --samba` has installed it, and adds
-# a standby of release 0.15.0 (RGKVFS_OLD names its build) with the drop-in of that release.
+# script stands in for Samba. RGKVFS_FULL=1 runs Samba itself if `tests/packages.sh --samba` has installed it.
 # shellcheck disable=SC2016 # the machines' shells expand it
 set -euo pipefail
 . "$(dirname "$0")/../../lib/install-lib.sh"
-old=${RGKVFS_OLD:-$build/releases/0.15.0}
-[ -z "${RGKVFS_FULL:-}" ] || [ -x "$old/rgkvfs" ] || skip "release 0.15.0 is not built in $old"
 distros_start debian12 debian12
 step "kv1 has a clone" add_clone
 samba="man/rgkv-samba.7.md#A share that survives its server" setup=(--cluster /mnt/kv kv2)
@@ -111,20 +108,6 @@ step "a standby by hand is listed" wait_until 60 lists_spare
 on 1 systemctl stop spare
 step "until it is stopped" wait_until 60 eval '! lists_spare'
 
-if [ -n "${RGKVFS_FULL:-}" ]; then
-    drop_ins=$root/etc/systemd/system/rgkvfs@srv-db.service.d
-    install -D "$old/rgkvfs" "$root/opt/old/rgkvfs" && mkdir "$drop_ins"
-    printf '%s\n' '[Service]' TimeoutStartSec=infinity >"$drop_ins/standby.conf"
-    printf '%s\n' '[Service]' ExecStart= \
-        'ExecStart=/opt/old/rgkvfs --config /etc/default/rgkvfs --config /etc/default/rgkvfs@%i /%I -f' \
-        >"$drop_ins/old.conf"
-    sh_on 1 'systemctl daemon-reload; systemctl start --no-block web'
-    step "a standby of 0.15.0 waits" wait_until 60 on 1 pgrep -f '^/opt/old/rgkvfs'
-    rm "$drop_ins/old.conf"
-    step "the clone gets a third build" use_build third
-    step "the upgrade" installs kv2
-    step "has replaced that standby" wait_until 60 eval 'stands_by 1 && all_run third 1'
-fi
 on 1 systemctl start --no-block web
 step "it stands by again" wait_until 60 stands_by 1
 

@@ -2,13 +2,13 @@
 # The bundle on a machine whose /usr/local and /var are file systems of their own. /usr/local is mounted late. All units
 # start at a boot and stop before that mount, and the administrator's masks and overrides hold.
 #
-# RGKVFS_FULL=1 begins with the bundle of release 0.14.0 (RGKVFS_OLD names its build), and adds a /usr/local that
+# RGKVFS_FULL=1 begins with the bundle of release 0.16.0 (RGKVFS_OLD names its build), and adds a /usr/local that
 # is a link, the packages, and `make install`.
 set -euo pipefail
 . "$(dirname "$0")/../../lib/install-lib.sh"
 [ -x "$build/rgkvfs-csi" ] || skip "this build has no CSI driver"
-old=${RGKVFS_OLD:-$build/releases/0.14.0}
-[ -z "${RGKVFS_FULL:-}" ] || [ -x "$old/rgkvd" ] || skip "release 0.14.0 is not built in $old"
+old=${RGKVFS_OLD:-$build/releases/0.16.0}
+[ -z "${RGKVFS_FULL:-}" ] || [ -x "$old/rgkvd" ] || skip "release 0.16.0 is not built in $old"
 etc=$root/etc/systemd/system
 fstab_unit='mnt-in\x20fstab.mount'
 enabled=(rgkvd rgkvfs@mnt-{kv,db} rgkvfs-plugin.{socket,service} rgkvfs-csi rgkvfs-backup.timer "$fstab_unit")
@@ -32,9 +32,9 @@ has_no_broken_link() { ! on 1 find /etc/systemd/system -name 'rgkv*' -xtype l | 
 has_no_generator() { ! find "$root/etc/systemd" -name rgkvfs-local | grep .; }
 pack_old_bundle() (
     mkdir -p "$work/old/build" && cd "$work/old/build" &&
-        git -C "$source" archive "$(sed -n 's/^0\.14\.0 //p' "$source/tests/releases/commits")" | tar -C .. -x &&
+        git -C "$source" archive "$(sed -n 's/^0\.16\.0 //p' "$source/tests/releases/commits")" | tar -C .. -x &&
         autoreconf -fi .. 2>/dev/null && cp "$old"/rgkv{d,fs,fs-csi} . &&
-        bash ../.package/make-bundle.sh .. 0.14.0 . && mv build/rgkvfs-0.14.0-* "$root/root/old"
+        bash ../.package/make-bundle.sh .. 0.16.0 . && mv build/rgkvfs-0.16.0-* "$root/root/old"
 )
 
 # ---- the machine ----
@@ -61,9 +61,8 @@ on 1 sh -ec 'mkdir -p /local /state/tmp /state/lib/kubelet/plugins_registry /mnt
     systemctl daemon-reload; systemctl start /usr/local /var'
 step "the bundle is installed" runs sh /root/new/bundle.sh install
 if [ -n "${RGKVFS_FULL:-}" ]; then
-    step "the bundle of 0.14.0 is packed" pack_old_bundle
+    step "the bundle of 0.16.0 is packed" pack_old_bundle
     step "the machine goes back to it" runs sh -ec 'sh /root/new/bundle.sh remove; sh /root/old/bundle.sh install'
-    step "and keeps no newer unit" has_no_generator
 fi
 echo 'RGKVD_OPTIONS="--memory-bytes 64M"' >"$root/etc/default/rgkvd"
 echo RGKVFS_OPTIONS=volume=db >"$root/etc/default/rgkvfs@mnt-db"
