@@ -69,25 +69,28 @@ add_obstacles() {
     on 1 sh -ec "rgkvfs plugin enable; mkdir -p $driver $pod ${drop_in%/*}
         printf '#!/bin/sh\nexec rgkvfs plugin flexvolume \"\$@\"\n' | install /dev/stdin $driver/volume
         $driver/volume mount $pod '{\"kubernetes.io/pvOrVolumeName\": \"claim\"}'
-        printf '[Service]\nEnvironment=RGKVD_OPTIONS=--upgraded\n' >$drop_in" &&
+        printf '[Service]\nEnvironment=RGKVD_OPTIONS=--upgraded\n' >$drop_in
+        echo '@daily root rgkvfs plugin list' | install -D /dev/stdin /etc/cron.d/mine" &&
         on 2 sh -ec 'mkdir /mnt/detached /mnt/standby; rgkvfs 10.0.0.1 /mnt/detached
             systemd-run -q --unit holder -p Type=exec -p WorkingDirectory=/mnt/detached sleep infinity
             umount -l /mnt/detached
             systemd-run -q --unit standby rgkvfs 10.0.0.1 /mnt/standby -f -o volume=claim,wait=forever'
 }
 remove_obstacles() {
-    on 2 systemctl stop holder standby && on 1 sh -ec "$driver/volume unmount $pod; rm -r $driver ${drop_in%/*}" &&
+    on 2 systemctl stop holder standby &&
+        on 1 sh -ec "$driver/volume unmount $pod; rm -r $driver ${drop_in%/*} /etc/cron.d/mine" &&
         wait_until 60 on 1 sh -c '! systemctl list-units --no-legend "rgkvfs-volume@*" | grep .'
 }
 names_local_obstacles() {
     is_old_mount "the mount /mnt/kv" && is_old_mount "the mount /run/rgkvfs-volumes/claim" &&
-        said "the FlexVolume claim is in use" && said "and delete $driver" && said "$drop_in has the option --upgraded"
+        said "the FlexVolume claim is in use" && said "and delete $driver" && said "$drop_in has the option --upgraded" &&
+        said "/etc/cron.d/mine runs"
 }
 
 dead_machine() {
     local before i
     start
-    step "mounts of every kind, a FlexVolume and an old option" quietly add_obstacles
+    step "mounts of every kind, a FlexVolume and old settings" quietly add_obstacles
     step "the installer refuses, even with --yes" is_refused --yes kv2
     step "it names what kv1 has" names_local_obstacles
     step "a detached mount" is_old_mount "kv2: the mount /mnt/detached"

@@ -95,9 +95,19 @@ describe_old_settings() {
     done
 }
 
+describe_old_commands() {
+    local file
+    grep -rlsE '^[^#]*rgkvfs +(volumes|plugin +(create|remove|restore|list))( |["'\'';|)]|$)' /etc/default/rgkvfs* \
+        /etc/systemd/system /etc/cron* /var/spool/cron/crontabs/root | while read -r file; do
+        echo "$file runs \"rgkvfs volumes\" or \"rgkvfs plugin create\", remove, restore or list, which are gone, so" \
+            "change it to \"rgkvfs volume\" (see \"Removed in 0.17.0\" in rgkv-releases(7))"
+    done
+}
+
 # Prints a sentence for each thing that the user must end or change before any upgrade.
 describe_obstacles() {
     describe_old_mounts
     describe_flexvolumes
     describe_old_settings
+    describe_old_commands
 }
