@@ -7,7 +7,7 @@
 
 #define LOOK_MS 50u
 #define KEY_WAIT_US 1000000u /* another controller may be reached meanwhile */
-#define FORMAT_WAIT_US 3000000u
+#define SWITCH_WAIT_US 3000000u
 
 struct contact {
     uv_loop_t *loop;
@@ -114,7 +114,7 @@ static bool is_just_founded(const struct contact *c)
  * would refuse the newest features. The wait is limited, because nodes of the previous release never switch. */
 static void wait_for_format(struct contact *c)
 {
-    uint64_t until_us = now_us() + FORMAT_WAIT_US;
+    uint64_t until_us = now_us() + SWITCH_WAIT_US;
     while (is_just_founded(c) && now_us() < until_us)
         pause_look(c);
 }

@@ -65,8 +65,8 @@ static bool is_next_prefix(const struct copy_call *c, const struct clone_source 
     const struct cloned_prefix *last = &c->to->cloned;
     if (!c->offset)
         return is_blank(c->to) && (end == from->size || end >= PREFIX_BYTES_MIN);
-    return c->offset == last->size && c->offset < end && !c->to->node->dirty &&
-           last->source.ino == from->clone.ino && last->source.version == from->clone.version;
+    return c->offset == last->size && c->offset < end && !c->to->node->dirty && last->source.ino == from->clone.ino &&
+           last->source.version == from->clone.version;
 }
 
 /* Each of these errors means that nothing was changed. */

@@ -97,7 +97,6 @@ check "who waits for events is woken by any signal" waits_by_design events
 
 # ---- a cluster that hangs ----
 
-head -c 1m /dev/zero | tr '\0' z >"$m/large"
 echo old >"$m/synced"
 cat >"$work/lib.py" <<'PY'
 import ctypes, errno, os, signal, sys, threading, time
@@ -192,16 +191,15 @@ assert os.stat(mount + "/behind").st_size == 8192
 PY
 for name in "${!hung_pid[@]}"; do wait_until 20 test -e "$work/$name.ready" || fail "${hung_what[$name]}: it does not begin"; done
 hung unlink "an unlink that was interrupted before it was sent has not been done" <<'PY'
-fd = os.open(mount + "/large", os.O_RDWR)
-os.stat(mount + "/large") # The cache answers the kernel's lookup.
+fd = os.open(mount + "/new", os.O_RDWR | os.O_CREAT) # The unlink must wait for this file's commit.
+os.stat(mount + "/new") # The cache answers the kernel's lookup.
 hang()
 until("the node stops", lambda: open(f"/proc/{node}/stat").read().split()[2] == "T")
 step("hangs")
-interrupted("op=unlink", errno.EINTR, "unlink", (mount + "/large").encode())
-assert os.stat(mount + "/large").st_size == 1 << 20
+interrupted("op=unlink", errno.EINTR, "unlink", (mount + "/new").encode())
 os.pwrite(fd, b"y", 0)
 os.fsync(fd)
-assert open(mount + "/large", "rb").read(2) == b"yz"
+assert open(mount + "/new", "rb").read() == b"y"
 PY
 for name in "${!hung_pid[@]}"; do
     wait_until 20 test -e "$work/$name.interrupted" || fail "${hung_what[$name]}: no signal ends it"

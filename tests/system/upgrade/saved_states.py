@@ -5,6 +5,8 @@ import socket
 import subprocess
 from pathlib import Path
 
+from cases import case, equal
+
 Record = list[tuple[int, int | bytes]]
 
 RELEASE = (7, 5)
@@ -47,7 +49,10 @@ def with_field(data: bytes, path: tuple[int, ...], value: int | bytes) -> bytes:
     fields = decode(data)
     at = max((i for i, (tag, _) in enumerate(fields) if tag == path[0]), default=len(fields))
     inner = fields[at][1] if at < len(fields) else b""
-    fields[at : at + 1] = [(path[0], with_field(inner, path[1:], value) if path[1:] else value)]
+    if len(path) > 1:
+        assert isinstance(inner, bytes)
+        value = with_field(inner, path[1:], value)
+    fields[at : at + 1] = [(path[0], value)]
     return encode(fields)
 
 
@@ -65,7 +70,7 @@ def trial(state: bytes) -> str:
         result = subprocess.run(
             ["bash", "-c", script],
             env={**os.environ, "RGKVFS_HANDOVER": str(DESCRIPTORS)},
-            stdin=theirs,
+            stdin=theirs.fileno(),
             pass_fds=[file.fileno()],
             capture_output=True,
             text=True,
