@@ -159,10 +159,23 @@ void prehistory_applied(struct sim *s, unsigned machine, const struct kv_command
     }
 }
 
-bool prehistory_ends_move(const struct sim *s, const struct ctrl_command *k, struct ctrl_command *ret_end)
+enum rgkv_err prehistory_place_shards(const struct sim *s, struct ctrl *c, uint64_t time_us)
 {
-    *ret_end = (struct ctrl_command){.op = CTRL_COMMIT, .time_us = k->time_us, .shard = k->shard, .epoch = 1};
-    return s->prehistory.format && k->op == CTRL_PREPARE && k->epoch == 0;
+    static const enum ctrl_op ops[] = {CTRL_PREPARE, CTRL_COMMIT, CTRL_ACTIVE};
+    const uint64_t gid = s->groups[0].gid;
+    const struct ctrl_group *g = s->prehistory.format ? ctrl_view_group(ctrl_view(c), gid) : NULL;
+    if (!g || !g->founded || ctrl_view(c)->shards[0].epoch)
+        return RGKV_OK;
+    for (uint32_t shard = 0; shard < s->nshards; shard++)
+        for (unsigned i = 0; i < ARRAY_LEN(ops); i++) {
+            const struct ctrl_command k = {.op = ops[i], .time_us = time_us, .shard = shard, .epoch = i > 0, .gid = gid};
+            struct ctrl_result result;
+            const enum rgkv_err err = ctrl_apply(c, &k, &result);
+            if (err)
+                return err;
+            ASSERT(!result.err);
+        }
+    return RGKV_OK;
 }
 
 /* The files of the tail may be missing, but only from some file on. */

@@ -17,9 +17,9 @@ void prehistory_write(struct sim *s, struct sim_machine *m, const struct sim_sto
 bool prehistory_has(const struct sim *s, const struct kv_command *c); /* True if the command is one of its entries. */
 /* Call this after a machine has applied a command to a shard group. It cuts the power now and then. */
 void prehistory_applied(struct sim *s, unsigned machine, const struct kv_command *c);
-/* The old group serves the shards already. If `k` begins the first move of a shard, this returns true, and the command
- * that ends the move. The controller must apply that at once. */
-bool prehistory_ends_move(const struct sim *s, const struct ctrl_command *k, struct ctrl_command *ret_end);
+/* Call this after the controller has bound a member. Once the old group is founded, this applies the commands that
+ * have given it all shards in the past. Clients therefore ask the group already while it replays its log. */
+MUST_USE enum rgkv_err prehistory_place_shards(const struct sim *s, struct ctrl *c, uint64_t time_us);
 void prehistory_end(struct sim *s); /* Reads the old files that no workload changes, and compares them. */
 
 #endif

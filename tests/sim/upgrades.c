@@ -20,7 +20,7 @@ void upgrades_init(struct sim *s)
     u->prng = sim_stream(s, "upgrades", 0);
     if (prng_chance(&u->prng, 1, 2))
         upgrades_found_with_previous(s);
-    u->gap_us = UINT64_C(200000) << prng_below(&u->prng, 5);
+    u->gap_us = UINT64_C(200000) << prng_below(&u->prng, 4);
 }
 
 /* ---- starts ---- */

@@ -203,9 +203,8 @@ enum rgkv_err __wrap_ctrl_apply(struct ctrl *c, const struct ctrl_command *k, st
     if (s)
         truth_check_ctrl_command(s, c, k);
     enum rgkv_err err = __real_ctrl_apply(c, k, ret_r);
-    struct ctrl_command end;
-    if (!err && !ret_r->err && s && prehistory_ends_move(s, k, &end))
-        err = __real_ctrl_apply(c, &end, ret_r);
+    if (!err && s && k->op == CTRL_BIND)
+        err = prehistory_place_shards(s, c, k->time_us);
     if (!err && s && s->growth && ctrl_view(c)->version > s->growth->view_version) {
         note_command(s, c, k);
         check_copies(s, ctrl_view(c));
