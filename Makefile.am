@@ -73,7 +73,7 @@ help:
 	@echo 'make check-suite                 all of these, several at a time'
 	@echo 'make check TESTS=test_kv_ops     one of them; its output is in test_kv_ops.log'
 	@echo 'make check-steady                each new or changed script, ten times beside two busy loops; as root'
-	@echo 'make check-upgrades              rolling upgrades from releases 0.1.0 to 0.16.0, built from the git history'
+	@echo 'make check-upgrades              upgrades from the previous release, and the refusal of older ones; needs the git history'
 	@echo 'make check-sanitizers            unit tests, simulator seeds, the fuzz corpus, nodes and mounts with sanitizers'
 	@echo 'make check-long                  every test in its long form, on Linux 6.1 and 6.12, and on arm64: hours, with a network'
 	@echo 'make check-sim SEEDS=1..9        the simulator with these seeds'

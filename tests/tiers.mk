@@ -58,8 +58,9 @@ release_tests = $(call in_source,tests/releases/*.sh)
 long_tests = $(call in_source,tests/long/*.sh) tests/distcheck.sh tests/vm.sh tests/arm64.sh
 
 daemon-programs: all $(check_DATA) key_shard $(filter tests/%,$(check_PROGRAMS))
-old_releases = $(patsubst %,releases/%/rgkvfs,$(shell cut -d ' ' -f 1 '$(top_srcdir)/tests/releases/commits'))
-$(old_releases):
+# The tests need only the releases that their scripts name. The others are built on request, to record archives.
+old_releases = $(addsuffix /rgkvfs,$(sort $(shell cd '$(top_srcdir)' && grep -oh 'releases/[0-9][0-9.]*' tests/releases/*.sh)))
+$(patsubst %,releases/%/rgkvfs,$(shell cut -d ' ' -f 1 '$(top_srcdir)/tests/releases/commits')):
 	@sh '$(top_srcdir)/tests/tools/build-release.sh' $(notdir $(@D)) $(@D)
 # The packages and the bundle of tests/lib/install-lib.sh. They are not in deb/, which `make deb` may replace meanwhile.
 packed-for-tests/made: $(packed)

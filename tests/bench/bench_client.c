@@ -85,7 +85,8 @@ static void bench_init(struct bench *b)
     for (unsigned i = 0; i < SHARDS; i++)
         b->shards[i] = (struct ctrl_shard){.holder = 1, .epoch = 1, .active = true};
     b->group = (struct ctrl_group){.gid = 1, .n = 1, .members = {{.id = 1, .addr = "n:1"}}};
-    b->view = (struct ctrl_view){.cluster = 1, .version = 1, .nshards = SHARDS, .shards = b->shards, .n_groups = 1, .groups = &b->group};
+    b->view = (struct ctrl_view){.cluster = 1, .version = 1, .format = FORMAT_NEWEST,
+                                 .nshards = SHARDS, .shards = b->shards, .n_groups = 1, .groups = &b->group};
     b->c = client_new(&o);
     drain(b);
 }

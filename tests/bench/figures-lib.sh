@@ -1,8 +1,10 @@
 # For benchmarks that compare this build with release 0.8.0 and take the arguments [ROUNDS [SECONDS]] (figures.py).
+# A benchmark whose own clients talk to the old cluster sets $baseline to the previous release instead.
 # RGKVFS_OLD names a build of that release with the same CFLAGS; tests/tools/build-release.sh makes one. Bash.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
-old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.8.0-O2}")
-[ -x "$old/rgkvd" ] || skip "release 0.8.0 is not built in $old"
+baseline=${baseline:-0.8.0}
+old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/$baseline-O2}")
+[ -x "$old/rgkvd" ] || skip "release $baseline is not built in $old"
 export BENCH_ROUNDS=${1:-7} BENCH_SECONDS=${2:-1}
 limit $((300 + BENCH_ROUNDS * (${BENCH_SECONDS%.*} + 1) * 30))
 

@@ -52,7 +52,6 @@ start_three() {
     node_options=(--insecure --snapshot-bytes 16M --nice -10)
     for i in 1 2 3; do node_again "$i"; done
     mount_start a hard && join_group 101 1 2 3 || exit 1
-    eventually "the cluster has its format" lists "^copies off"
     machines_command copies 3
     grow on
 }

@@ -4,9 +4,10 @@
 #
 #     snapshots.sh [ROUNDS [SECONDS]]     default: the median of 7 rounds of 3 s
 #
-# Puts are compared with those of release 0.8.0 without snapshots (figures-lib.sh). ONLY='puts reads memory'
+# Puts are compared with those of release 0.16.0 without snapshots (figures-lib.sh). ONLY='puts reads memory'
 # selects parts, and MANY=N takes N snapshots in place of 1,000.
 set -- "${1:-7}" "${2:-3}"
+baseline=0.16.0
 . "${top_srcdir:-.}/tests/bench/figures-lib.sh" || exit 1
 
 # describe FIRST_NODE MOUNT: the controllers, the mount and the processes of a cluster.

@@ -14,6 +14,8 @@ TOP = Path(__file__).resolve().parents[2]
 FILE = TOP / "tests/costs"
 # The short form of a script should need no more processor seconds than this.
 SCRIPT_CAP = 20
+# `.ci/run --record` makes this build only to measure the machine: it is the cheapest job whose work never changes.
+YARDSTICK = "build-0.1.0"
 OLD_BUILD = re.compile(r"build-[0-9.]+")
 
 

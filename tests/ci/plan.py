@@ -43,14 +43,14 @@ ROTATING_STAGES = ["sanitized-seeds", "sanitized-daemons", "sanitized-units", "d
 class Suite:
     scripts: list[str]
     costs: dict[str, Cost]
-    build_of: dict[str, str]  # The further build that a job needs: an old release, or the one with sanitizers.
+    builds_of: dict[str, list[str]]  # The additional builds that a job needs: old releases, or the one with sanitizers.
     last_release: str
 
     def cost(self, job: str) -> Cost:
         return self.costs[job] if job in self.costs or not is_script(job) else UNRECORDED
 
     def with_builds(self, jobs: list[str]) -> list[str]:
-        builds = [self.build_of[job] for job in jobs if job in self.build_of]
+        builds = [build for job in jobs for build in self.builds_of.get(job, [])]
         return list(dict.fromkeys(["build"] + builds + jobs))
 
     def processor(self, jobs: list[str]) -> float:
@@ -64,9 +64,9 @@ class Suite:
     @cached_property
     def core(self) -> list[str]:
         jobs = CORE_STAGES + [script for script in self.scripts if OPENS_OLD_DATA.fullmatch(script) or
-                              self.build_of.get(script) == f"build-{self.last_release}"]
+                              self.builds_of.get(script) == [f"build-{self.last_release}"]]
         for script in sorted(self.scripts, key=self.cost):
-            cheap = self.cost(script).processor < CHEAP and script not in self.build_of
+            cheap = self.cost(script).processor < CHEAP and script not in self.builds_of
             if cheap and script not in jobs and self.fullness(jobs + [script]) <= CORE_PART:
                 jobs.append(script)
         return jobs
@@ -78,7 +78,8 @@ class Suite:
         The jobs come in a fixed order, and not by cost, so that a new cost moves few jobs to another share. A moved
         job can miss a cycle.
         """
-        rest = sorted(set(self.scripts) - set(self.core), key=lambda script: (self.build_of.get(script, "~"), script))
+        rest = sorted(set(self.scripts) - set(self.core),
+                      key=lambda script: (self.builds_of.get(script, ["~"]), script))
         shares: list[list[str]] = []
         for job in ROTATING_STAGES + rest:
             for share in shares:
@@ -103,11 +104,11 @@ class Suite:
 
 def read_suite() -> Suite:
     scripts = costs.scripts()
-    build_of = {stage: "build-sanitized" for stage in ROTATING_STAGES if stage.startswith("sanitized-")}
+    builds_of = {stage: ["build-sanitized"] for stage in ROTATING_STAGES if stage.startswith("sanitized-")}
     for script in scripts:
-        if release := re.search(r"builddir/releases/([0-9.]+)", (TOP / script).read_text()):
-            build_of[script] = f"build-{release[1]}"
-    return Suite(scripts, costs.recorded(), build_of, (TOP / "tests/releases/commits").read_text().split()[-2])
+        if releases := re.findall(r"builddir/releases/([0-9.]+)", (TOP / script).read_text()):
+            builds_of[script] = sorted({f"build-{release}" for release in releases})
+    return Suite(scripts, costs.recorded(), builds_of, (TOP / "tests/releases/commits").read_text().split()[-2])
 
 
 def output_of(*command: str) -> str:

@@ -66,12 +66,20 @@ class Plan(unittest.TestCase):
             if script.startswith("tests/releases/"):
                 self.assertRegex(REAL.with_builds([script])[1], r"^build-[0-9.]+$")
 
+    def test_a_script_with_two_releases_gets_both_builds_and_rotates(self) -> None:
+        builds = ["build-0.15.0", "build-0.16.0"]
+        suite = plan.Suite(["two.sh"], BARE.costs | dict.fromkeys(builds + ["two.sh"], Cost(1, 1)), {"two.sh": builds},
+                           "0.16.0")
+        self.assertEqual(suite.with_builds(["two.sh"]), ["build", *builds, "two.sh"])
+        self.assertNotIn("two.sh", suite.core)
+
     def test_all_runs_each_job(self) -> None:
         self.assertCountEqual(sum(plan.batches(REAL, ["--all"]), []),
                               REAL.scripts + plan.CORE_STAGES + plan.ROTATING_STAGES)
 
     def test_each_stage_with_a_cost_is_planned(self) -> None:
         planned = REAL.with_builds(REAL.scripts + plan.CORE_STAGES + plan.ROTATING_STAGES + ["changed-mutants"])
+        planned.append(costs.YARDSTICK)
         self.assertCountEqual([job for job in REAL.costs if not costs.is_script(job)],
                               [job for job in planned if not costs.is_script(job)])
 

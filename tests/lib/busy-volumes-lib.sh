@@ -23,30 +23,3 @@ check_work() {
     check "$1: both shared mounts write" bash -ec "echo a >>'$work/a/$1'; echo b >>'$work/b/$1'"
     check_same "$1: to one file" "$(xargs <"$work/a/$1")" "a b"
 }
-
-# Upgrades the three nodes. Node 1 is downgraded once on the way.
-upgrade_nodes() {
-    local i
-    replace_node 1 new one-new
-    replace_node 1 old rolled-back
-    replace_node 1 new one-new-again
-    replace_node 2 new two-new
-    check "old and new replicas agree" "$rgkvfs" verify "$work/b"
-    for i in 1 2; do check_fails "node $i can still be rolled back" has_new_format "$i"; done
-    replace_node 3 new all-new
-    for i in 1 2 3; do check "node $i has the new format" wait_until 20 has_new_format "$i"; done
-    check_service new-format
-}
-
-# Ends the work, moves the shards of group 102, releases the volumes, and compares them with their twins.
-busy_end() {
-    local name
-    : >"$work/stop"
-    for name in "${busy[@]}"; do check "no call on $name has failed" wait "${busy_pid[$name]}"; done
-    echo 102 >"$work/b/.ctrl/leave"
-    check "shards with old rows move" settled b
-    for name in "${busy[@]}"; do
-        check "$name is released" "$rgkvfs" umount "$work/$name"
-        check "$name has all changes" diff -r "$work/twin-$name" "$work/b/$name"
-    done
-}

@@ -1,10 +1,11 @@
 # Replaces the programs of three nodes that have the groups in $data_groups. Bash, after lib.sh.
-# The test sets $old to the old release's directory and $old_format to its format, and defines `check_service NAME`.
+# The test sets $old to the old release's directory. For replace_node, it defines `check_service NAME`.
+. "$top_srcdir/tests/lib/format-lib.sh" || exit 1
 declare -A node_program=([old]=$old/rgkvd [new]=$rgkvd) mount_program=([old]=$old/rgkvfs [new]=$rgkvfs)
-data_groups=(101 102)
+data_groups=(101)
 
 format_of() { od -An -tu1 -j29 -N1 "$work/node$1/manifest" | tr -d ' '; }
-has_new_format() { [ "$(format_of "$1")" -gt "$old_format" ]; }
+has_new_format() { [ "$(format_of "$1")" = "$(newest_format)" ]; }
 caught_up() {
     local members=$((3 + 3 * ${#data_groups[@]})) # The controller has three, too.
     [ "$(cat "$work"/a/.ctrl/groups/*/members | grep -cE 'state=(leader|follower) ')" = $members ]

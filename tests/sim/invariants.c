@@ -8,7 +8,7 @@
  *   own term              a leader commits by entries of its own term, and what it commits a majority has on disk
  *   one owner             a shard is served by one group, and its epoch only grows (in what the groups have committed)
  *   equal state           at an equal applied index: of groups of shards and of the controllers
- *   the floor             below it a group applies only the entries that lead there, and no client gets an answer or a view
+ *   the floor             below it a group applies only the entries that lead there, and serves no client
  */
 #include <stdio.h>
 #include <uthash.h>

@@ -168,7 +168,8 @@ enum rgkv_err prehistory_place_shards(const struct sim *s, struct ctrl *c, uint6
         return RGKV_OK;
     for (uint32_t shard = 0; shard < s->nshards; shard++)
         for (unsigned i = 0; i < ARRAY_LEN(ops); i++) {
-            const struct ctrl_command k = {.op = ops[i], .time_us = time_us, .shard = shard, .epoch = i > 0, .gid = gid};
+            const struct ctrl_command k = {
+                .op = ops[i], .time_us = time_us, .shard = shard, .epoch = i > 0, .gid = gid};
             struct ctrl_result result;
             const enum rgkv_err err = ctrl_apply(c, &k, &result);
             if (err)

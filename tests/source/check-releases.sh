@@ -1,6 +1,6 @@
 #!/bin/sh
-# Messages name only real releases: the present one, and those of tests/releases/commits. A message is any text in double
-# quotes in src/ and fuse/. That includes the column of releases in FORMATS.
+# Messages name only real releases: the present one, and those of tests/releases/commits. A message is any text in
+# double quotes in src/ and fuse/. That includes the column of releases in FORMATS.
 # FORMAT_FLOOR is the last format of a release from which the upgrade is tested, and the simulator plays that format.
 set -eu
 cd "${top_srcdir:-.}"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # No mount answers from its cache with an older state than a writer was acknowledged or a reader has seen. That holds
 # for every kind of change and read (never_stale.py), also when leaders are killed, shards move, and mounts are frozen,
-# cut off or killed. The readers keep the machine busy. upgrade-0.4.1.sh adds a writer of the old release.
+# cut off or killed. The readers keep the machine busy. tls-0.16.0.sh adds a writer of the previous release.
 #
 # CACHE is the mounts' option; by default `a` and the victim have cache=0, and `b` has cache=kernel. The short form has
 # only some scenes in the rounds with faults; RGKVFS_FULL=1 has all, ten times. ONLY=frozen selects a round.

@@ -1,7 +1,6 @@
 #!/bin/bash
 # Two promises of the README, for release 0.1.0 (commit 61cec24): its data opens with all contents, and the commands of
-# its manual work. make-release-data.sh made the data, release-0.1.0.tar.gz. upgrade-0.1.0.sh runs nodes of both
-# releases in one cluster.
+# its manual work. make-release-data.sh made the data, release-0.1.0.tar.gz.
 . "${top_srcdir:-.}/tests/lib/own-net.sh" # The node needs the address that it had.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/format-lib.sh"

@@ -1,10 +1,13 @@
 #!/bin/bash
-# --json keeps the keys and types of release 0.4.1, and `check` and `status` work, at each step of an upgrade: with an
-# old and a new mount, on old and new nodes. `make check-upgrades` builds the old release and runs this.
+# --json keeps the keys and types of release 0.16.0, and `check` and `status` work, at each step of an upgrade: with an
+# old and a new mount, on old and new nodes.
+#
+# `make check-upgrades` builds the old release and runs this. RGKVFS_OLD names another directory with that build.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
-old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.4.1}")
-[ -x "$old/rgkvd" ] || skip "release 0.4.1 is not built in $old"
+old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.16.0}")
+[ -x "$old/rgkvd" ] || skip "release 0.16.0 is not built in $old"
 limit 120
+. "$top_srcdir/tests/lib/upgrade-nodes-lib.sh" || exit 1
 
 # shape PROGRAM MOUNT: a line with the path and the type of each value in all --json outputs.
 shape() {
@@ -50,7 +53,7 @@ for i in 1 2; do
     node_kill "$i" TERM
     node_again "$i"
 done
-check "the cluster gets the new format" wait_until 30 cat "$work/b/.ctrl/json/nodes"
+check "the cluster gets the new format" wait_until 30 has_new_format 1
 node_kill 3
 check_mounts "new nodes"
 check "check on the old mount has the judgement" exits 1 check a "degraded: ${node_addr[3]} has been silent"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# A cluster of release 0.14.0 has grown to four nodes, and has extent files with holes. It is upgraded node by node, and
+# A cluster of release 0.16.0 has grown to four nodes, and has extent files with holes. It is upgraded node by node, and
 # one node is downgraded on the way. Each node is replaced while the shard with those extents moves. The busy volume db
 # and the volume v have old mounts. Of the shared mounts, `a` stays old and `b` is new.
 #
@@ -7,10 +7,9 @@
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
-old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.14.0}")
-[ -x "$old/rgkvd" ] || skip "release 0.14.0 is not built in $old"
+old=$(realpath -m "${RGKVFS_OLD:-$builddir/releases/0.16.0}")
+[ -x "$old/rgkvd" ] || skip "release 0.16.0 is not built in $old"
 limit 500
-old_format=31
 . "$top_srcdir/tests/lib/upgrade-nodes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/busy-volumes-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/extents-lib.sh"
