@@ -25,8 +25,6 @@ struct part {
 
 #define PEER_PARTS \
     PART(NULL, floor_tick, floor_tick, NULL, NULL, NULL, NULL), \
-    PART(NULL, transfer_tick, NULL, transfer_deadline_us, NULL, NULL, transfer_free), \
-    PART(NULL, install_tick, NULL, install_deadline_us, NULL, NULL, install_free), \
     PART(NULL, members_tick, NULL, members_deadline_us, NULL, NULL, NULL), \
     PART(NULL, backlog_tick, NULL, NULL, NULL, NULL, NULL), \
     PART(NULL, avoid_leading_tick, NULL, NULL, NULL, NULL, NULL)
@@ -76,6 +74,8 @@ static const struct part shard_group_parts[] = {
 };
 
 static const struct part controller_parts[] = {
+    PART(NULL, transfer_tick, NULL, transfer_deadline_us, NULL, NULL, transfer_free),
+    PART(NULL, install_tick, NULL, install_deadline_us, NULL, NULL, install_free),
     PEER_PARTS,
     PART(NULL, NULL, NULL, NULL, NULL, census_step_down, NULL), /* Before admin, which frees the plan. */
     PART(admin_elected, admin_tick, admin_view_changed, admin_deadline_us, NULL, admin_step_down, admin_release),

@@ -136,7 +136,7 @@ struct msg_snapshot_ack {
 #define RANGE_KEY_BYTES_MAX 65536u /* The longest key of snapshot_rows.h, and a zero. */
 enum range_step {
     RANGE_STEP_PROBE = 1, /* It begins a pass, and is repeated. `number` counts the probes; `data` is the row `applied`. */
-    RANGE_STEP_DIGEST,    /* `data` is the SHA-256 of the range's rows. */
+    RANGE_STEP_UNUSED,    /* It keeps the numbers of the following steps. */
     RANGE_STEP_ROWS,      /* `data` is the rows. */
     RANGE_STEP_LIST,      /* `data` lists adjacent ranges (range_list_put); no `to`, no `bytes`. */
 };

@@ -1,5 +1,5 @@
-/* Raft snapshots, the follower's side (transfer.c sends them): what arrives is written into a second table, and that is put in the place of the
- * replica's own at the end (P23).
+/* Raft snapshots of the controller, the follower's side (transfer.c sends them). The chunks are written into a second
+ * table, which replaces the replica's own at the end (P23). A shard group is rebuilt in place instead (rebuild.c).
  *
  *     first chunk ─▶ NODE_SNAPSHOT_OPEN ─▶ asked for again ─▶ chunk ─▶ NODE_SNAPSHOT_WRITE ─▶ the next one is asked for ─▶ … the last one
  *                                                                                      NODE_SNAPSHOT_INSTALL ◀─ nothing is under way ◀─┘
@@ -45,12 +45,6 @@ static void drop(struct node *n, struct replica *r)
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_DISCARD, .replica = r->id});
 }
 
-void install_cancel(struct node *n, struct replica *r)
-{
-    if (r->install.incoming)
-        drop(n, r);
-}
-
 static void refuse(struct node *n, struct replica *r, const char *what, enum rgkv_err err)
 {
     node_event(n, "group %llu: %s from member %llu: %s", (unsigned long long)r->desc.gid, what, (unsigned long long)r->install.incoming->from,
@@ -67,7 +61,7 @@ static void begin(struct node *n, struct replica *r, const struct msg_snapshot_c
     buf_release(&in->refused);
     *in = (struct incoming){.id = c->snapshot_id, .boot = c->boot, .from = c->envelope.from,
                             .index = c->header.log_index, .term = c->header.log_term,
-                            .attempt = {.free_bytes = n->disk_free, .table_bytes = c->header.snapshot_bytes}};
+                            .attempt = {.free_bytes = n->disk_free}};
     r->install.opens++;
     out_effect(&n->out, &(struct node_effect){.kind = NODE_SNAPSHOT_OPEN, .replica = r->id});
 }
@@ -188,7 +182,7 @@ void install_chunk(struct node *n, struct replica *r, const struct msg_snapshot_
 {
     struct incoming *in = r->install.incoming;
     bool known = in && in->id == c->snapshot_id && in->boot == c->boot;
-    if (!known && (c->number || !room_admits(&r->install.room, n->disk_free, c->header.snapshot_bytes, n->now_us)))
+    if (!known && (c->number || !room_admits(&r->install.room, n->disk_free, n->now_us)))
         refuse_rest(n, r, c);
     else if (!known)
         begin(n, r, c);

@@ -1,4 +1,4 @@
-/* Receives a raft snapshot, and replaces the replica's table with it. */
+/* Receives a raft snapshot of the controller, and replaces the replica's table with it. */
 #ifndef RGKV_NODE_INSTALL_H
 #define RGKV_NODE_INSTALL_H
 
@@ -21,8 +21,7 @@ uint64_t install_deadline_us(const struct node *n, const struct replica *r);
 void install_free(struct replica *r);
 
 /* A rebuild uses these, too. */
-void install_cancel(struct node *n, struct replica *r); /* Discards the table that is arriving. */
-bool install_is_idle(const struct replica *r);          /* True if no disk job runs, and no entry waits. */
+bool install_is_idle(const struct replica *r);                 /* True if no disk job runs, and no entry waits. */
 void install_close_machine(struct node *n, struct replica *r); /* Requires install_is_idle(). */
 /* Handles NODE_SNAPSHOT_INSTALLED. Returns true if the replica runs again. */
 bool install_open_machine(struct node *n, struct replica *r, const struct node_input *i);

@@ -390,7 +390,6 @@ static void begin_pass(struct node *n, struct replica *r, const struct msg_range
     mark->term = m->header.log_term;
     replica_step(n, r, &(struct raft_input){.kind = RAFT_MARKED, .log_index = mark->index, .log_term = mark->term});
     set_flag(n, r, true);
-    install_cancel(n, r);
     prepare_slots_and_job(r);
     rebuild_room_begin(n, &b->room);
     b->phase = r->state == REPLICA_RUNNING ? REBUILD_CLOSING : REBUILD_MARKING;

@@ -26,7 +26,6 @@ struct outgoing {
     bool begun, broken;                 /* broken: our table cannot be read; nothing is sent until it is given up */
     uint64_t index, term;              /* until the first chunk is here, index: the table has at least that */
     uint64_t number;                   /* of the chunk under way */
-    uint64_t table_bytes;              /* An estimate of the size of all chunks. */
     uint64_t sent_bytes;               /* Size of the chunks before it. */
     uint64_t sent_us, progress_us;
     uint64_t sent_round;               /* The newest round of heartbeats when the chunk was sent. */
@@ -101,7 +100,7 @@ static void send(struct node *n, struct replica *r, struct outgoing *o)
     struct msg m = {.kind = MSG_SNAPSHOT_CHUNK, .snapshot_chunk = {
         .envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, o->peer},
         .header = {.kind = RAFT_SNAPSHOT, .from = r->desc.member, .to = o->peer, .term = s.term,
-                   .log_index = o->index, .log_term = o->term, .snapshot_bytes = o->table_bytes},
+                   .log_index = o->index, .log_term = o->term},
         .snapshot_id = o->id, .boot = n->options.boot, .number = o->number, .done = o->source.done,
         .rows_total = o->source.n_rows, .hash = o->source.hash, .rows = buf_bytes(&o->source.rows)}};
     node_send(n, addr, &m);
@@ -169,20 +168,19 @@ static void give_up(struct node *n, struct replica *r, struct outgoing *o)
 
 void transfer_start(struct node *n, struct replica *r, uint64_t peer)
 {
-    struct outgoing *o = outgoing_to(r, peer);
-    if (o)
-        drop(r, o);
     if (r->kv) {
         pass_start(n, r, peer, table_sizes_estimate(r));
         return;
     }
+    struct outgoing *o = outgoing_to(r, peer);
+    if (o)
+        drop(r, o);
     o = mem_zalloc(sizeof(*o));
     o->next = r->outgoing;
     r->outgoing = o;
     o->peer = peer;
     o->id = prng_next(&n->prng) | 1;
     o->index = save_index(r);
-    o->table_bytes = table_sizes_estimate(r);
     o->progress_us = n->now_us;
     chunk_source_open(&o->source, r->table, n->options.chunk_bytes ? n->options.chunk_bytes : SNAPSHOT_CHUNK_BYTES);
     read_next(n, r, o);

@@ -18,7 +18,7 @@ static void encode_message(struct node *n, struct replica *r, const struct raft_
     struct msg wire = {
         .kind = MSG_RAFT, .cluster = n->manifest.cluster,
         .raft = {.envelope = {r->desc.gid, r->desc.incarnation, r->desc.member, m->to}, .epoch_tag = n->epochs.tag,
-                 .full = n->epochs.tag && replica_disk_full(n, r), .disk = member_disks_report(n, r), .message = *m,
+                 .full = replica_disk_full(n, r), .disk = member_disks_report(n, r), .message = *m,
                  .avoids_leading = n->options.avoid_leading || n->stopping || r->state == REPLICA_LOG_ONLY},
     };
     wire.raft.serves_programs = r->desc.gid && demand_is_here(n);

@@ -10,7 +10,7 @@
 
 static bool may_begin(const struct node *n, const struct replica *r)
 {
-    bool runs = r->kv && !r->install.incoming && r->rebuild.phase == REBUILD_NONE;
+    bool runs = r->kv && r->rebuild.phase == REBUILD_NONE;
     bool rebuilds = r->rebuild.phase == REBUILD_WAITING || r->rebuild.phase == REBUILD_REPLACING;
     return replica_uses_table(r) && (runs || rebuilds) && !r->trim.running && !n->stopping && n->now_us >= r->trim.next_us &&
            node_long_jobs(n) < LONG_JOBS_WITH_A_TRIM_MAX;

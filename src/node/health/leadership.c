@@ -7,12 +7,9 @@
 #define URGENT_GAP_US 100000u  /* Between attempts of a leader without room. */
 #define FAILED_GAP_US 5000000u /* After an attempt that the heir did not complete. Each attempt stops writes. */
 #define GAP_US 1000000u        /* Between other attempts, and before the first one. */
-#define BLIND_GAP_US 30000000u /* Between attempts in a format whose members do not report full disks. */
 #define LOG_GAP_US 10000000u
 #define HEIR_WAIT_US 2000000u    /* Longest wait of a write for a leader with room. */
 #define SILENCE_WAIT_US 3000000u /* Longest wait of a write for a member that has room and may be restarting. */
-
-static bool members_report_space(const struct node *n) { return n->epochs.tag != 0; }
 
 /* ---- the heir ---- */
 
@@ -70,16 +67,16 @@ static struct heir best_heir(const struct node *n, const struct replica *r)
 
 /* ---- handing over ---- */
 
-/* Starts a leadership transfer, unless the last attempt is too recent. If `member` is 0, raft chooses the successor.
- * Raft refuses a member that lags; a later tick then tries again. */
+/* Starts a leadership transfer, unless the last attempt is too recent. Raft refuses a member that lags; a later tick
+ * then tries again. */
 static void transfer(struct node *n, struct replica *r, uint64_t member, uint64_t gap_us)
 {
     struct leadership *l = &r->leadership;
     if (n->now_us < l->next_us)
         return;
     enum rgkv_err err = replica_try_step(n, r, &(struct raft_input){.kind = RAFT_TRANSFER, .peer = member});
-    l->next_us = n->now_us + (err && member ? MIN(gap_us, GAP_US) : gap_us);
-    if (err || !member || (l->logged_us && n->now_us < l->logged_us + LOG_GAP_US))
+    l->next_us = n->now_us + (err ? MIN(gap_us, GAP_US) : gap_us);
+    if (err || (l->logged_us && n->now_us < l->logged_us + LOG_GAP_US))
         return;
     l->logged_us = n->now_us;
     const char *why = ailment_phrase(member_health(n, r, r->desc.member).cause);
@@ -96,8 +93,7 @@ static bool is_new(const struct node *n, const struct replica *r)
 void leadership_elected(struct node *n, struct replica *r)
 {
     r->leadership.elected_us = n->now_us;
-    if (members_report_space(n))
-        r->leadership.next_us = 0;
+    r->leadership.next_us = 0;
 }
 
 void leadership_tick(struct node *n, struct replica *r)
@@ -105,14 +101,8 @@ void leadership_tick(struct node *n, struct replica *r)
     struct leadership *l = &r->leadership;
     bool full = replica_is_leader(r) && replica_disk_full(n, r);
     l->full_since_us = !full ? 0 : l->full_since_us ? l->full_since_us : n->now_us;
-    if (members_report_space(n)) /* The long gap of an older format ends with the upgrade. */
-        l->next_us = MIN(l->next_us, n->now_us + FAILED_GAP_US);
     if (!replica_is_leader(r) || n->now_us < l->next_us)
         return;
-    if (full && !members_report_space(n)) {
-        transfer(n, r, 0, BLIND_GAP_US);
-        return;
-    }
     struct member_health own = member_health(n, r, r->desc.member);
     if (health_rank(own) == HEALTH_RANK_BEST || (own.has_room && is_new(n, r)))
         return;
@@ -171,8 +161,6 @@ enum rgkv_err leadership_room(struct node *n, struct replica *r)
 {
     if (!member_health_any_full(n, r))
         return RGKV_OK;
-    if (!members_report_space(n))
-        return replica_disk_full(n, r) ? RGKV_NO_SPACE : RGKV_OK;
     struct room_count count = count_room(n, r);
     if (lacks_room(count))
         return 2 * (count.with_room + count.just_silent) > count.voters ? RGKV_BUSY : RGKV_NO_SPACE;

@@ -31,7 +31,7 @@ static bool is_sound(const struct node *n, const struct replica *r)
     return m && (!m->unsound || MUTANT(local_unsound)) && !r->desc.old;
 }
 
-static bool keeps_table(const struct replica *r) { return !r->install.incoming && r->rebuild.phase == REBUILD_NONE; }
+static bool keeps_table(const struct replica *r) { return r->rebuild.phase == REBUILD_NONE; }
 
 /* Checks that the replica has applied the named version, which is a revision of the shard. serve() checks the file. */
 static enum verdict verdict_of_version(const struct replica *r, const struct kv_request *q)

@@ -4,28 +4,24 @@
 #include "base/disk_marks.h"
 
 #define SHOWN_US 10000000u /* A leader offers its snapshot again much sooner, unless the log will do after all. */
-#define GARBAGE_US 600000000u
+#define REMEMBERED_US 600000000u
 
-/* The estimate leaves out old versions and removed files. A snapshot includes them, but they go after a while. */
-static uint64_t needed_bytes(const struct room *room, uint64_t table_bytes, uint64_t now_us)
+/* The failed snapshot gives a lower bound of the table's size. It counts only for a while, as the table may shrink. */
+static uint64_t needed_bytes(const struct room *room, uint64_t now_us)
 {
-    const struct room_attempt *f = &room->failed;
-    uint64_t bytes = table_bytes;
-    if (now_us < room->failed_us + GARBAGE_US)
-        bytes += f->received_bytes - MIN(f->received_bytes, f->table_bytes);
-    return disk_retry_bytes(bytes);
+    return disk_retry_bytes(now_us < room->failed_us + REMEMBERED_US ? room->failed.received_bytes : 0);
 }
 
 uint64_t room_failed(struct room *room, const struct room_attempt *attempt, uint64_t now_us)
 {
     *room = (struct room){.failed = *attempt, .failed_us = now_us};
-    return needed_bytes(room, attempt->table_bytes, now_us);
+    return needed_bytes(room, now_us);
 }
 
 /* Less than the needed space may do for data that compresses, so twice the room is worth another attempt. */
-bool room_admits(struct room *room, uint64_t free_bytes, uint64_t table_bytes, uint64_t now_us)
+bool room_admits(struct room *room, uint64_t free_bytes, uint64_t now_us)
 {
-    uint64_t needed = needed_bytes(room, table_bytes, now_us);
+    uint64_t needed = needed_bytes(room, now_us);
     if (!room->failed.received_bytes || free_bytes >= needed || free_bytes / 2 > room->failed.free_bytes) {
         *room = (struct room){0};
         return true;

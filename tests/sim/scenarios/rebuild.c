@@ -231,7 +231,7 @@ static void lists_survive_losses(struct sim *s)
     unreliable(s);
     finish(s);
     reliable(s);
-    check(s, gate.wide_replies && !gate.sent[RANGE_STEP_DIGEST], "the lists run ahead of the rows");
+    check(s, gate.wide_replies, "the lists run ahead of the rows");
     check(s, gate.largest_batch > 1, "ranges that arrive together are written together");
 }
 
@@ -539,8 +539,8 @@ const struct scenario scenarios_rebuild[] = {
      SCRIPT(removal_waits_for_room), .extra_s = 200},
     {"P129", "a pass of more ranges than its window survives lost messages", 6, SNAPSHOT_BYTES,
      SCRIPT(lists_survive_losses), .extra_s = 300},
-    {"P129-upgrade", "a pass outlasts a rolling upgrade", 6, SNAPSHOT_BYTES, SCRIPT(pass_and_switch),
-     .extra_s = 300, .previous_release = true},
+    {"P129-upgrade", "a pass outlasts a rolling upgrade", 6, SNAPSHOT_BYTES, SCRIPT(pass_and_switch), .extra_s = 300,
+     .previous_release = true},
     {"P129-mend", "a pass continues after the mend of a bad row", 6, SNAPSHOT_BYTES, SCRIPT(continues_after_mends),
      .extra_s = 300, .has_extents = true},
     {"P129-lost", "a pass waits for the deletion of a lost row", 6, SNAPSHOT_BYTES, SCRIPT(waits_for_lost_rows),

@@ -5,45 +5,39 @@
 
 #define HOUR_US 3600000000ull
 
-static struct room failed_with(uint64_t free_bytes, uint64_t table_bytes, uint64_t received_bytes)
+static struct room failed_with(uint64_t free_bytes, uint64_t received_bytes)
 {
     struct room room = {0};
-    assert_true(room_admits(&room, free_bytes, table_bytes, 1));
-    room_failed(&room, &(struct room_attempt){free_bytes, table_bytes, received_bytes}, 1);
-    assert_false(room_admits(&room, free_bytes, table_bytes, 2));
+    assert_true(room_admits(&room, free_bytes, 1));
+    room_failed(&room, &(struct room_attempt){free_bytes, received_bytes}, 1);
+    assert_false(room_admits(&room, free_bytes, 2));
     return room;
 }
 
-static void time_alone_admits_no_table_that_is_too_large(void **state)
+static void a_table_is_admitted_once_the_failed_one_would_fit(void **state)
 {
-    struct room room = failed_with(300, 400, 300);
-    assert_false(room_admits(&room, 300, 400, HOUR_US));
-    assert_int_equal(room.missing_bytes, 200);
-    assert_true(room_admits(&room, 500, 400, HOUR_US));
+    struct room room = failed_with(300, 400);
+    assert_false(room_admits(&room, 499, 3));
+    assert_int_equal(room.missing_bytes, 1);
+    assert_true(room_admits(&room, 500, 3));
     assert_int_equal(room.missing_bytes, 0);
-}
-
-static void a_table_that_has_shrunk_is_admitted(void **state)
-{
-    struct room room = failed_with(300, 400, 300);
-    assert_true(room_admits(&room, 300, 200, 3));
 }
 
 static void twice_the_room_is_tried_since_data_may_compress(void **state)
 {
-    struct room room = failed_with(100, 4000, 3000);
-    assert_true(room_admits(&room, 210, 4000, 3));
+    struct room room = failed_with(100, 3000);
+    assert_true(room_admits(&room, 210, 3));
 }
 
-static void a_table_with_garbage_is_tried_again_later(void **state)
+static void a_table_is_tried_again_later_since_it_may_have_shrunk(void **state)
 {
-    struct room room = failed_with(300, 10, 300);
-    assert_true(room_admits(&room, 300, 10, HOUR_US));
+    struct room room = failed_with(300, 300);
+    assert_true(room_admits(&room, 300, HOUR_US));
 }
 
 static void missing_room_is_shown_only_while_snapshots_are_offered(void **state)
 {
-    struct room room = failed_with(300, 400, 300);
+    struct room room = failed_with(300, 400);
     room_tick(&room, 3000000);
     assert_int_equal(room.missing_bytes, 200);
     room_tick(&room, HOUR_US);
@@ -69,10 +63,9 @@ static void a_rebuild_that_pauses_names_the_room_that_ends_the_pause(void **stat
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(time_alone_admits_no_table_that_is_too_large),
-        cmocka_unit_test(a_table_that_has_shrunk_is_admitted),
+        cmocka_unit_test(a_table_is_admitted_once_the_failed_one_would_fit),
         cmocka_unit_test(twice_the_room_is_tried_since_data_may_compress),
-        cmocka_unit_test(a_table_with_garbage_is_tried_again_later),
+        cmocka_unit_test(a_table_is_tried_again_later_since_it_may_have_shrunk),
         cmocka_unit_test(missing_room_is_shown_only_while_snapshots_are_offered),
         cmocka_unit_test(a_rebuild_that_pauses_names_the_room_that_ends_the_pause),
     };
