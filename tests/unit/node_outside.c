@@ -23,6 +23,13 @@ static void open_replica(struct outside *w, uint32_t replica)
     step(w, (struct node_input){.kind = NODE_REPLICA_OPENED, .replica = replica, .recovered = w->kept ? w->kept : &blank, .table = t, .kv = open_at_floor(w, replica, t)});
 }
 
+static void note_snapshot(struct outside *w, uint64_t id, const struct raft_message *header)
+{
+    w->snapshots += id != w->snapshot;
+    w->snapshot = id;
+    w->snapshot_index = header->log_index;
+}
+
 static void heard(struct outside *w, uint64_t conn, struct bytes frames)
 {
     struct arena arena = {0};
@@ -37,11 +44,10 @@ static void heard(struct outside *w, uint64_t conn, struct bytes frames)
         if (m.kind == MSG_SNAPSHOT_ACK)
             w->snapshot_ack = m.snapshot_ack;
         w->chunks += m.kind == MSG_SNAPSHOT_CHUNK;
-        if (m.kind == MSG_SNAPSHOT_CHUNK && m.snapshot_chunk.snapshot_id != w->snapshot) {
-            w->snapshot = m.snapshot_chunk.snapshot_id;
-            w->snapshots++;
-            w->snapshot_index = m.snapshot_chunk.header.log_index;
-        }
+        if (m.kind == MSG_SNAPSHOT_CHUNK)
+            note_snapshot(w, m.snapshot_chunk.snapshot_id, &m.snapshot_chunk.header);
+        if (m.kind == MSG_RANGE)
+            note_snapshot(w, m.range.pass, &m.range.header);
         if (m.kind == MSG_RAFT && m.raft.message.kind == RAFT_APPEND && m.raft.message.n_entries) {
             w->append.to = m.raft.envelope.to;
             w->append.after = m.raft.message.log_index;
@@ -113,6 +119,7 @@ static void carry_out(struct outside *w, struct node_effect *e)
             step(w, (struct node_input){.kind = NODE_COMMITTED, .replica = e->replica, .disk_bytes = w->log_bytes});
         break;
     case NODE_SAVE_MANIFEST:
+        w->saved_format = e->manifest->format;
         if (!w->saves_hang)
             step(w, (struct node_input){.kind = NODE_MANIFEST_SAVED});
         break;
@@ -264,6 +271,17 @@ struct outside member_of_three(void)
     return w;
 }
 
+struct outside as_controller(struct outside w)
+{
+    w.manifest.replicas[0].gid = w.manifest.replicas[0].incarnation = 0;
+    return w;
+}
+
+struct msg_envelope envelope_from(const struct outside *w, uint64_t member)
+{
+    return (struct msg_envelope){w->manifest.replicas[0].gid, w->manifest.replicas[0].incarnation, member, 1};
+}
+
 void stop(struct outside *w)
 {
     node_free(w->n);
@@ -306,10 +324,16 @@ void answer_poll(struct outside *w, struct ctrl_view view)
     receive(w, &m);
 }
 
+struct ctrl_tombstone tombstone_of(const struct outside *w)
+{
+    const struct manifest_replica *r = &w->manifest.replicas[0];
+    return (struct ctrl_tombstone){.node = NODE, .gid = r->gid, .incarnation = r->incarnation, .member = r->member};
+}
+
 void buried(struct outside *w)
 {
     struct ctrl_shard shards[4] = {{0}};
-    struct ctrl_tombstone tombstone = {.node = NODE, .gid = 3, .incarnation = 1, .member = 1};
+    struct ctrl_tombstone tombstone = tombstone_of(w);
     answer_poll(w, (struct ctrl_view){.cluster = CLUSTER, .version = 9, .nshards = 4, .shards = shards, .n_tombstones = 1, .tombstones = &tombstone});
     assert_int_equal(w->asked[NODE_DELETE_REPLICA], 1);
 }
@@ -366,7 +390,7 @@ void member_says(struct outside *w, uint64_t from, struct raft_message m)
 {
     m.from = from;
     m.to = 1;
-    struct msg wire = {.kind = MSG_RAFT, .cluster = CLUSTER, .raft = {.envelope = {.gid = 3, .incarnation = 1, .from = from, .to = 1}, .message = m}};
+    struct msg wire = {.kind = MSG_RAFT, .cluster = CLUSTER, .raft = {.envelope = envelope_from(w, from), .message = m}};
     receive(w, &wire);
 }
 
@@ -387,7 +411,8 @@ void one_entry_is_committed(struct outside *w)
 
 void propose(struct outside *w, uint64_t request)
 {
-    struct blob *payload = kv_command_encode(&(struct kv_command){.kind = KV_CLOCK, .time_us = 1});
+    struct blob *payload = w->n->replicas[0]->kv ? kv_command_encode(&(struct kv_command){.kind = KV_CLOCK, .time_us = 1})
+                                                 : ctrl_command_encode(&(struct ctrl_command){.op = CTRL_FORMAT, .epoch = FORMAT_FLOOR});
     assert_int_equal(replica_propose(w->n, w->n->replicas[0], payload, 9, request), RGKV_OK);
     collect(w);
 }
@@ -412,7 +437,7 @@ void group_says(struct outside *w, enum kv_shard_state state)
     struct ctrl_report_replica r = {.gid = 101, .incarnation = g->incarnation, .member = g->members[0].id, .leader = true, .term = 1,
                                     .n_shards = state == KV_NONE ? 0 : 4, .shards = shards};
     struct msg m = {.kind = MSG_POLL, .id = 7, .cluster = CLUSTER, .poll = {.version = v->version, .hold_us = 1000000, .has_report = true,
-                    .report = {.node = 6, .addr = OTHER, .n_replicas = g->founded, .replicas = &r}}};
+                    .report = {.node = 6, .format = FORMAT_FLOOR, .addr = OTHER, .n_replicas = g->founded, .replicas = &r}}};
     receive(w, &m);
     ticks_for(w, 200000);
 }

@@ -42,7 +42,7 @@ struct outside {
     uint64_t turn_bytes, turn_bytes_most; /* … of one turn, to all */
     unsigned snapshot_acks;
     struct msg_snapshot_ack snapshot_ack; /* the last one */
-    uint64_t snapshot;         /* the last one that was sent, and how many there were */
+    uint64_t snapshot;         /* the last one that was sent, in chunks or as a pass, and how many there were */
     unsigned snapshots, chunks;
     uint64_t snapshot_index;
     uint64_t log_bytes;        /* that its log has on the disk, as it is told */
@@ -54,6 +54,7 @@ struct outside {
     unsigned reports, reported, lost; /* …, and replicas in the last one */
     unsigned lands[8];         /* pieces of files that a rename moves to another shard, by the group that was asked to take them */
     bool is_below_floor;       /* Its shard groups begin in the first format, as real ones do, and not at the floor. */
+    uint32_t saved_format;     /* Of the last manifest that it has asked to save. */
     bool saves_hang, opens_hang; /* the disk of the manifest; of replicas that are to be opened */
     /* If set, it sees each message of the node; `conn` is 0 for one to another node. It must not step the node. */
     void (*watch)(struct outside *w, uint64_t conn, const struct msg *m);
@@ -65,6 +66,7 @@ struct outside blank_controller(void);  /* a controller that asks for its like *
 struct outside lone_controller(void);   /* the only one of its cluster */
 struct outside member(void);            /* member 1 of two of group 3, of a node that is no controller */
 struct outside member_of_three(void);   /* the third one is node 7 at THIRD */
+struct outside as_controller(struct outside w); /* The same members form the controller, instead of group 3. */
 struct raft_member me(void);            /* as the first member */
 
 void start(struct outside *w);
@@ -85,10 +87,12 @@ struct kv_shard_status status_of(struct outside *w, uint32_t shard); /* in its f
 
 /* The controller says: the node's next poll is answered with `view`. */
 void answer_poll(struct outside *w, struct ctrl_view view);
-void buried(struct outside *w);         /* with one that has a tombstone of member(), which is deleted then */
+struct ctrl_tombstone tombstone_of(const struct outside *w); /* of its first replica */
+void buried(struct outside *w);         /* with one that has that tombstone; the replica is deleted then */
 struct ctrl_group group_here(uint64_t gid, uint64_t incarnation, uint64_t member); /* as in a view: founded, of this node alone */
 
-/* The other members of group 3 say. */
+/* The other members of its first replica's group say. */
+struct msg_envelope envelope_from(const struct outside *w, uint64_t member);
 void member_says(struct outside *w, uint64_t from, struct raft_message m);
 void other_says(struct outside *w, struct raft_message m);       /* member 2 */
 void lead_after(struct outside *w, uint64_t term);               /* which leads in `term`, and hands its lead over */

@@ -21,6 +21,8 @@ static bool stat_old(void *arg, const struct kv_request *q, struct kv_attr *ret_
     return bytes_eq(q->key, bytes_str("old"));
 }
 
+static void note_eviction(void *arg, uint32_t shard, uint64_t id) { ((struct world *)arg)->evicted = id; }
+
 static void count(struct world *w, uint64_t bytes)
 {
     quota_begin(&w->quota, true, w->leader.now_us);
@@ -30,7 +32,7 @@ static void count(struct world *w, uint64_t bytes)
 static int setup(void **state)
 {
     struct world *w = mem_zalloc(sizeof(*w));
-    w->leader = (struct quota_leader){.now_us = 100 * SECOND, .stat = stat_old, .arg = w};
+    w->leader = (struct quota_leader){.now_us = 100 * SECOND, .stat = stat_old, .evict = note_eviction, .arg = w};
     w->old = (struct kv_attr){.type = KV_FILE, .ino = 7, .version = 3, .size = 600000};
     count(w, 900000);
     *state = w;
@@ -171,11 +173,10 @@ static void all_uploads_together_stay_within_the_limit(void **state)
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 600000), QUOTA_OVER);
     assert_int_equal(send(w, &(struct kv_request){.op = KV_UPLOAD_DROP, .upload.id = 1}), QUOTA_FITS);
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 2, 600000), QUOTA_FITS);
-    w->leader.now_us += UPLOAD_TTL_US;
+    w->leader.now_us += UPLOAD_KEPT_US;
     assert_int_equal(write_to(w, KV_UPLOAD_WRITE, "old", 3, 600000), QUOTA_FITS);
+    assert_int_equal(w->evicted, 0); /* Upload 2 has expired. */
 }
-
-static void note_eviction(void *arg, uint32_t shard, uint64_t id) { ((struct world *)arg)->evicted = id; }
 
 /* Each upload has its own client. */
 static enum quota_verdict upload_to(struct world *w, uint64_t id, uint32_t end)
@@ -191,7 +192,6 @@ static enum quota_verdict upload_to(struct world *w, uint64_t id, uint32_t end)
 static void a_piece_waits_for_a_silent_upload_and_evicts_the_largest_idle_one(void **state)
 {
     struct world *w = *state;
-    w->leader.evict = note_eviction;
     assert_int_equal(upload_to(w, 1, 100000), QUOTA_FITS);
     assert_int_equal(upload_to(w, 2, 600000), QUOTA_FITS);
     w->leader.now_us += SECOND;

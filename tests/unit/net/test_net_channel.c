@@ -31,7 +31,7 @@ static struct world {
     bool read_closes_parent;
 } w;
 
-static const struct msg hello = {.kind = MSG_HELLO, .hello.client = 1};
+static const struct msg hello = {.kind = MSG_HELLO, .hello = {.client = 1, .version = PACKAGE_VERSION}};
 static const struct msg local_read = {.kind = MSG_KV_REQUEST, .kv_request.request = {.op = KV_GET, .local = {1, 1}}};
 static const struct msg reply = {.kind = MSG_KV_REPLY, .kv_reply = {0}};
 

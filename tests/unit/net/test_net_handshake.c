@@ -2,6 +2,7 @@
  * sockets. */
 #include "tests/unit/unit.h"
 
+#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -51,10 +52,14 @@ static void on_message(void *owner, struct conn *c, const struct msg *m)
         buf_printf(&e->why, "%s", m->refused.why);
 }
 
-static void send_hello(struct conn *c, uint64_t node)
+static void send_hello_of(struct conn *c, uint64_t node, const char *release)
 {
-    conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .client = 1, .version = PACKAGE_VERSION}});
+    struct msg m = {.kind = MSG_HELLO, .hello = {.node = node, .client = 1}};
+    snprintf(m.hello.version, sizeof(m.hello.version), "%s", release);
+    conn_send_msg(c, &m);
 }
+
+static void send_hello(struct conn *c, uint64_t node) { send_hello_of(c, node, PACKAGE_VERSION); }
 
 static void on_moved(void *owner, struct conn *c, struct conn *local)
 {
@@ -474,6 +479,76 @@ static void a_local_socket_that_is_not_here_leads_to_the_key(void **state)
     assert_true(w->out.trouble == CONN_WANTS_KEY && w->out.moves == 0);
 }
 
+/* ---- old releases (P153) ---- */
+
+/* Sends a HELLO and a request on a new connection, and waits until the request has arrived or is refused. */
+static void greet_as(struct world *w, uint64_t node, const char *release)
+{
+    w->in.hellos = w->in.messages = w->out.hellos = w->out.messages = 0;
+    buf_clear(&w->out.why);
+    connect_silently(w);
+    send_hello_of(w->out.conn, node, release);
+    conn_send_msg(w->out.conn, &(struct msg){.kind = MSG_CTRL_READ, .id = 7, .ctrl_read = {.what = CTRL_READ_STATUS}});
+    UNTIL(w, w->in.messages || w->out.messages || w->out.closed);
+    assert_int_equal(w->out.closed, 0);
+}
+
+static void assert_admits_only_the_window(struct world *w, uint64_t node, bool is_encrypted)
+{
+    static const char *const refused[] = {"0.15.0", "0.15.9 locks=local", "0.8.0", ""};
+    static const char *const admitted[] = {"0.16.0", "0.16.0 locks=local", PACKAGE_VERSION, "0.100.0", "1.0.0"};
+    for (unsigned i = 0; i < ARRAY_LEN(refused); i++) {
+        greet_as(w, node, refused[i]);
+        assert_int_equal(conn_is_encrypted(w->in.conn), is_encrypted);
+        assert_int_equal(w->in.hellos + w->in.messages, 0);
+        assert_int_equal(w->out.hellos, 1); /* A mount sends no request before it has a HELLO. */
+        assert_int_equal(w->out.last_id, 7);
+        assert_non_null(strstr(buf_string(&w->out.why), "this program is too old for the cluster"));
+    }
+    for (unsigned i = 0; i < ARRAY_LEN(admitted); i++) {
+        greet_as(w, node, admitted[i]);
+        assert_true(w->in.hellos == 1 && w->in.messages == 1 && w->out.messages == 0);
+    }
+    assert_int_equal(conns_counters(w->in.conns)->unproven, 0);
+}
+
+static void P153_an_old_mount_with_the_key_gets_only_refusals(void **state)
+{
+    assert_admits_only_the_window(*state, 0, true);
+}
+
+static void P153_an_old_node_with_the_key_gets_only_refusals(void **state)
+{
+    struct world *w = *state;
+    assert_admits_only_the_window(w, tls_identity_id(w->out.identity), true);
+}
+
+static void P153_an_old_mount_in_clear_text_gets_only_refusals_even_from_an_open_set(void **state)
+{
+    static const struct conns_handshake open = {identity, .local_addr = "", .open = true};
+    struct world *w = *state;
+    conns_guard(w->in.conns, &open, &w->in);
+    conns_guard(w->out.conns, NULL, NULL);
+    assert_admits_only_the_window(w, 0, false);
+}
+
+static void P153_the_connecting_side_reports_an_old_node_and_closes(void **state)
+{
+    struct world *w = *state;
+    connect_out(w);
+    UNTIL(w, w->in.hellos == 1);
+    send_hello_of(w->in.conn, tls_identity_id(w->in.identity), "0.15.0");
+    send_large(w->in.conn, 1);
+    UNTIL(w, w->out.closed || w->out.hellos);
+    assert_int_equal(w->out.trouble, CONN_OLD_RELEASE);
+    assert_int_equal(w->out.hellos + w->out.messages, 0);
+    connect_out(w);
+    UNTIL(w, w->in.hellos == 2);
+    send_hello_of(w->in.conn, tls_identity_id(w->in.identity), "0.16.0");
+    UNTIL(w, w->out.closed == 2 || w->out.hellos);
+    assert_int_equal(w->out.closed, 1);
+}
+
 int main(void)
 {
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -495,6 +570,10 @@ int main(void)
         TEST(a_node_with_a_local_socket_refuses_our_user_over_tcp),
         TEST(a_far_end_without_proof_gets_only_a_hello_and_is_not_believed),
         TEST(a_local_socket_that_is_not_here_leads_to_the_key),
+        TEST(P153_an_old_mount_with_the_key_gets_only_refusals),
+        TEST(P153_an_old_node_with_the_key_gets_only_refusals),
+        TEST(P153_an_old_mount_in_clear_text_gets_only_refusals_even_from_an_open_set),
+        TEST(P153_the_connecting_side_reports_an_old_node_and_closes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

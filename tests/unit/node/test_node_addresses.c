@@ -12,7 +12,6 @@ static const struct boot_epoch moved = {.node = OTHER_NODE, .number = 6, .boot =
 static struct outside knowing(const struct boot_epoch *other)
 {
     struct outside w = member();
-    w.manifest.format = FORMAT_RECOVERY;
     w.manifest.n_epochs = 2;
     w.manifest.epochs[0] = (struct boot_epoch){.node = NODE, .number = 3, .boot = 8, .addr = ME};
     w.manifest.epochs[1] = *other;

@@ -5,10 +5,18 @@
 
 #define OTHER_NODE 6u
 
+static uint64_t probe_id;
+
+static void watch(struct outside *w, uint64_t conn, const struct msg *m)
+{
+    if (m->kind == MSG_IDENTITY && m->identity.step == IDENTITY_PROBE)
+        probe_id = m->id;
+}
+
 static struct outside with_epochs(void)
 {
     struct outside w = member();
-    w.manifest.format = FORMAT_BOOT_EPOCHS;
+    w.watch = watch;
     w.manifest.n_epochs = 2;
     w.manifest.epochs[0] = (struct boot_epoch){.node = NODE, .number = 3, .boot = 8, .addr = ME};
     w.manifest.epochs[1] = (struct boot_epoch){.node = OTHER_NODE, .number = 5, .boot = 9, .addr = OTHER};
@@ -50,6 +58,8 @@ static void P33_a_member_is_admitted_only_with_the_newest_epoch_of_its_node(void
     assert_false(votes(&w, tag ^ 2));
     const struct boot_epoch next = {.node = OTHER_NODE, .number = 6, .boot = 10, .addr = OTHER};
     receive_epochs(&w, 1, &next, 1);
+    const struct msg_identity answer = {.step = IDENTITY_ANSWER, .holder = next}; /* A new process is probed (P60). */
+    receive(&w, &(struct msg){.kind = MSG_IDENTITY, .id = probe_id, .cluster = CLUSTER, .identity = answer});
     assert_false(votes(&w, tag));
     assert_true(votes(&w, w.n->epochs.peers[1].tag));
     assert_int_equal(w.manifest.n_epochs, 2);
@@ -90,6 +100,7 @@ static bool restarts(struct boot_epoch newest)
     struct outside w = with_epochs();
     start(&w);
     receive_epochs(&w, 1, &newest, 1);
+    ticks_for(&w, 11000000); /* The node waits in vain for a peer to accept its next epoch. */
     bool again = w.asked[NODE_AGAIN] == 1;
     assert_int_equal(w.n->manifest.replicas[0].old, again);
     assert_true(!again || w.n->manifest.epochs[0].number > newest.number);
@@ -103,10 +114,10 @@ static void P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old(voi
     assert_true(restarts((struct boot_epoch){.node = NODE, .number = 4, .boot = 20})); /* Same number, other process. */
     assert_false(restarts((struct boot_epoch){.node = NODE, .number = 3, .boot = 8}));
     assert_false(restarts((struct boot_epoch){.node = NODE}));
-    assert_false(restarts((struct boot_epoch){.node = OTHER_NODE, .number = 9, .boot = 20}));
+    assert_false(restarts((struct boot_epoch){.node = OTHER_NODE, .number = 9, .boot = 20, .addr = OTHER}));
 }
 
-static void P33_epoch_0_is_ignored_before_the_cluster_has_epochs(void **state)
+static void P33_a_node_that_knows_no_peer_ignores_epoch_0(void **state)
 {
     struct outside w = member();
     const struct boot_epoch none = {.node = NODE};
@@ -196,7 +207,7 @@ int main(void)
         cmocka_unit_test(P33_a_message_from_before_a_renewal_is_still_admitted),
         cmocka_unit_test(P33_an_epoch_is_durable_before_it_is_announced),
         cmocka_unit_test(P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old),
-        cmocka_unit_test(P33_epoch_0_is_ignored_before_the_cluster_has_epochs),
+        cmocka_unit_test(P33_a_node_that_knows_no_peer_ignores_epoch_0),
         cmocka_unit_test(P34_only_a_known_node_can_be_given_up),
         cmocka_unit_test(P34_a_member_does_not_go_on_alone_while_another_one_is_left),
         cmocka_unit_test(P151_a_node_that_was_given_up_is_obeyed_only_for_a_mark_that_is_not_earlier),

@@ -36,8 +36,7 @@ static void begin(bool paced)
         tick(&node, DEMAND_LASTS_US);
     node.watch = watch;
     node.n->options.snapshot_bytes = -1;
-    answer_poll(&node, (struct ctrl_view){CLUSTER, 9, .format = FORMAT_GROWTH, .nshards = 4, .shards = shards,
-                                          .n_groups = 1, .groups = &g});
+    answer_poll(&node, (struct ctrl_view){CLUSTER, 9, .nshards = 4, .shards = shards, .n_groups = 1, .groups = &g});
     tick(&node, TICK_US);
     memset(in_flight, 0, sizeof(in_flight));
 }

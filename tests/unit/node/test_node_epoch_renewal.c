@@ -40,7 +40,6 @@ static void other_announces(uint64_t number, uint64_t boot)
 static int setup(void **state)
 {
     node = member();
-    node.manifest.format = FORMAT_RECOVERY;
     node.manifest.n_epochs = 2;
     node.manifest.epochs[0] = (struct boot_epoch){.node = NODE, .number = 3, .boot = 8, .addr = ME};
     node.manifest.epochs[1] = (struct boot_epoch){.node = OTHER_NODE, .number = 5, .boot = 9, .addr = OTHER};

@@ -124,7 +124,7 @@ static void a_leader_that_names_no_address_is_not_told_to_hand_over(void **state
     assert_int_equal(known->members[0].node, 6);
     struct ctrl_report_replica r = {.gid = 101, .incarnation = known->incarnation, .member = known->members[0].id, .leader = true, .term = 1};
     struct msg m = {.kind = MSG_POLL, .id = 7, .cluster = CLUSTER, .poll = {.version = v->version, .hold_us = 1000000, .has_report = true,
-                    .report = {.node = 6, .n_replicas = 1, .replicas = &r}}};
+                    .report = {.node = 6, .format = FORMAT_FLOOR, .n_replicas = 1, .replicas = &r}}};
     receive(&w, &m);
     admin(&w, 2, (struct ctrl_command){.op = CTRL_TRANSFER, .gid = 101, .member = known->members[1].id});
     ticks_for(&w, 3000000);
@@ -132,64 +132,71 @@ static void a_leader_that_names_no_address_is_not_told_to_hand_over(void **state
     stop(&w);
 }
 
-/* A member of an older release stops at an entry that it cannot decode. */
+/* A member of the previous release stops at an entry that it cannot decode. */
 static void a_new_command_is_not_logged_before_its_format(void **state)
 {
-    const struct ctrl_command commands[] = {{.op = CTRL_SNAPSHOT_TAKE, .snapshot.name = "a"},
-                                            {.op = CTRL_SNAPSHOT_DROP, .snapshot.name = "a"},
-                                            {.op = CTRL_SNAPSHOT_SCHEDULE},
-                                            {.op = CTRL_VERIFY, .verify.action = VERIFY_START}};
+    const struct ctrl_command commands[] = {{.op = CTRL_BACKUP, .backup = {BACKUP_BEGIN_NOW, .run = 1, .host = "host"}},
+                                            {.op = CTRL_BACKUP, .backup = {BACKUP_REHEARSED}},
+                                            {.op = CTRL_BACKUP, .backup = {BACKUP_RESTORED, .cluster = 1}}};
     struct outside w = lone_controller();
     start(&w);
-    w.n->options.format = FORMAT_SNAPSHOTS - 1;
+    w.n->options.format = FORMAT_FLOOR;
     ticks_for(&w, 1000000);
     uint64_t applied = w.n->replicas[0]->applied.index;
     for (unsigned i = 0; i < ARRAY_LEN(commands); i++) {
         assert_int_equal(admin(&w, i + 1, commands[i]), RGKV_NOT_LEADER);
         assert_int_equal(w.n->replicas[0]->applied.index, applied);
     }
-    struct ctrl_join_group g = {.gid = 101, .n = 1, .addrs = {OTHER}};
-    assert_int_equal(admin(&w, 5, (struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = &g}), RGKV_OK);
+    assert_int_equal(admin(&w, 5, (struct ctrl_command){.op = CTRL_BACKUP, .backup = {BACKUP_OFF}}), RGKV_OK);
     stop(&w);
 }
 
 /* ---- what other groups ask ---- */
 
-static void pull_at(struct outside *w, uint64_t epoch, uint64_t round)
+/* Begins a new stream at the start of the round, and grants as many pieces as a destination may. */
+static void pull_at(struct outside *w, uint32_t shard, uint64_t epoch, uint64_t round)
 {
-    struct msg m = {.kind = MSG_PULL, .id = 1, .cluster = CLUSTER,
-                    .pull = {.gid = 3, .incarnation = 1, .shard = 0, .epoch = epoch, .round = round}};
+    static uint64_t streams;
+    struct msg m = {.kind = MSG_PULL, .id = ++streams, .cluster = CLUSTER,
+                    .pull = {.gid = 3, .incarnation = 1, .shard = shard, .epoch = epoch, .round = round, .granted = PULL_LINK_PIECES_MAX}};
     receive(w, &m);
+}
+
+/* In the next view, all shards of with_large_value() move to group 4 at epoch 2. */
+static void order_moves(struct outside *w)
+{
+    struct ctrl_shard shards[4];
+    struct ctrl_group group = group_here(3, 1, 1);
+    for (unsigned i = 0; i < 4; i++)
+        shards[i] = (struct ctrl_shard){.holder = 3, .epoch = 2, .target = 4};
+    answer_poll(w, (struct ctrl_view){.cluster = CLUSTER, .version = 4, .nshards = 4, .shards = shards, .n_groups = 1, .groups = &group});
+}
+
+static void assert_ignores_epoch(struct outside *w, uint64_t epoch)
+{
+    for (uint32_t s = 0; s < 4; s++) {
+        pull_at(w, s, epoch, 0);
+        assert_true(status_of(w, s).state == KV_SERVING && status_of(w, s).copy_epoch == 0);
+    }
 }
 
 static void a_shard_is_copied_and_frozen_only_for_a_move_that_the_controller_ordered(void **state)
 {
-    struct outside w = member();
-    struct ctrl_shard shards[4] = {{.target = 3, .epoch = 1}};
-    struct ctrl_group group = group_here(3, 1, 1);
-    struct ctrl_view v = {.cluster = CLUSTER, .version = 2, .nshards = 4, .shards = shards, .n_groups = 1, .groups = &group};
-    w.manifest.replicas[0].founding.n = 1; /* alone, hence the leader */
-    start(&w);
-    answer_poll(&w, v);
-    shards[0] = (struct ctrl_shard){.holder = 3, .epoch = 1};
-    v.version = 3;
-    answer_poll(&w, v);
-    assert_int_equal(status_of(&w, 0).state, KV_SERVING);
-    pull_at(&w, 99, 0);
-    pull_at(&w, UINT64_MAX, 0);
-    assert_true(status_of(&w, 0).state == KV_SERVING && status_of(&w, 0).copy_epoch == 0);
-    shards[0] = (struct ctrl_shard){.holder = 3, .epoch = 2, .target = 4};
-    v.version = 4;
-    answer_poll(&w, v);
-    pull_at(&w, 3, 0);
-    assert_int_equal(status_of(&w, 0).copy_epoch, 0);
-    pull_at(&w, 2, 0);
-    assert_true(status_of(&w, 0).state == KV_SERVING && status_of(&w, 0).copy_epoch == 2);
-    pull_at(&w, 2, 0); /* the rows, and the sum */
-    pull_at(&w, 3, 1);
-    assert_int_equal(status_of(&w, 0).state, KV_SERVING);
-    pull_at(&w, 2, 1);
-    assert_int_equal(status_of(&w, 0).state, KV_FROZEN);
+    struct outside w = with_large_value();
+    const uint32_t large = kv_key_shard(bytes_str("k"), 4), small = (large + 1) % 4;
+    assert_ignores_epoch(&w, 2);
+    assert_ignores_epoch(&w, 99);
+    assert_ignores_epoch(&w, UINT64_MAX);
+    order_moves(&w);
+    assert_ignores_epoch(&w, 3);
+    pull_at(&w, small, 2, 0); /* A small shard is frozen without a copy. */
+    assert_int_equal(status_of(&w, small).state, KV_FROZEN);
+    pull_at(&w, large, 2, 0); /* the rows, and the sum */
+    assert_true(status_of(&w, large).state == KV_SERVING && status_of(&w, large).copy_epoch == 2);
+    pull_at(&w, large, 3, 1);
+    assert_int_equal(status_of(&w, large).state, KV_SERVING);
+    pull_at(&w, large, 2, 1);
+    assert_int_equal(status_of(&w, large).state, KV_FROZEN);
     stop(&w);
 }
 
@@ -284,7 +291,7 @@ static void one_connection_does_not_hold_the_polls_of_all(void **state)
 static struct msg poll_with(uint64_t version, bool report)
 {
     struct msg m = {.kind = MSG_POLL, .id = 5, .cluster = CLUSTER, .poll = {.version = version, .hold_us = 5000000, .has_report = report,
-                    .report = {.node = 6, .addr = OTHER}}};
+                    .report = {.node = 6, .format = FORMAT_FLOOR, .addr = OTHER}}};
     return m;
 }
 
@@ -378,24 +385,24 @@ static void a_full_connection_gets_its_view_when_there_is_room_and_its_report_co
 static void pulls_are_answered_no_faster_than_they_are_written(void **state)
 {
     struct outside w = with_large_value();
-    struct ctrl_shard shards[4];
-    struct ctrl_group group = group_here(3, 1, 1);
-    uint32_t s = kv_key_shard(bytes_str("k"), 4);
-    for (unsigned i = 0; i < 4; i++)
-        shards[i] = (struct ctrl_shard){.holder = 3, .epoch = i == s ? 2 : 1, .target = i == s ? 4 : 0};
-    answer_poll(&w, (struct ctrl_view){.cluster = CLUSTER, .version = 4, .nshards = 4, .shards = shards, .n_groups = 1, .groups = &group});
-    struct msg m = {.kind = MSG_PULL, .id = 1, .cluster = CLUSTER, .pull = {.gid = 3, .incarnation = 1, .shard = s, .epoch = 2}};
-    for (unsigned i = 0; i < 10 && w.replies_bytes < PULL_CHUNK_BYTES / 2; i++)
-        receive(&w, &m);
-    assert_true(w.replies_bytes >= PULL_CHUNK_BYTES / 2);
+    order_moves(&w);
+    struct msg m = {.kind = MSG_PULL, .id = 1, .cluster = CLUSTER,
+                    .pull = {.gid = 3, .incarnation = 1, .shard = kv_key_shard(bytes_str("k"), 4), .epoch = 2, .granted = UINT64_MAX}};
+    receive(&w, &m);
+    assert_true(w.replies_bytes >= DATA_BYTES_MAX);
     w.reply_bytes_most = w.replies_bytes = 0;
-    for (unsigned i = 0; i < 100; i++)
+    for (m.id = 2; m.id < 100; m.id++) /* Each request begins the stream again. */
         poll_from(&w, 9, &m);
     collect(&w);
-    assert_in_range(w.reply_bytes_most, PULL_CHUNK_BYTES / 2, 8 * PULL_CHUNK_BYTES);
+    assert_in_range(w.reply_bytes_most, PULL_STREAM_PIECE_BYTES, 4 * TURN_BYTES_MAX + 2 * PULL_STREAM_PIECE_BYTES);
+    step(&w, (struct node_input){.kind = NODE_CONN_FULL, .conn = 9, .full = true});
     w.replies_bytes = 0;
-    receive(&w, &m); /* it asks again */
-    assert_true(w.replies_bytes >= PULL_CHUNK_BYTES / 2);
+    receive(&w, &m);
+    tick(&w, TICK_US);
+    assert_int_equal(w.replies_bytes, 0);
+    step(&w, (struct node_input){.kind = NODE_CONN_FULL, .conn = 9, .full = false});
+    tick(&w, TICK_US);
+    assert_true(w.replies_bytes >= DATA_BYTES_MAX);
     stop(&w);
 }
 

@@ -21,12 +21,11 @@ static void watch(struct outside *w, uint64_t conn, const struct msg *m)
         sent.probe_id = m->id;
 }
 
-static struct outside with_format(uint32_t format)
+static struct outside with_epochs(void)
 {
     struct outside w = member();
     memset(&sent, 0, sizeof(sent));
     w.watch = watch;
-    w.manifest.format = format;
     w.manifest.n_epochs = 2;
     w.manifest.epochs[0] = (struct boot_epoch){.node = NODE, .number = 3, .boot = 8, .addr = ME};
     w.manifest.epochs[1] = holder;
@@ -57,7 +56,7 @@ static uint64_t accepted_boot(const struct outside *w) { return boot_epoch_of(w-
 
 static void P60_a_higher_epoch_does_not_displace_a_process_that_answers(void **state)
 {
-    struct outside w = with_format(FORMAT_RECOVERY);
+    struct outside w = with_epochs();
     start(&w);
     announces(&w, OTHER_NODE, &copy, 1);
     answers(&w, holder);
@@ -70,7 +69,7 @@ static void P60_a_higher_epoch_does_not_displace_a_process_that_answers(void **s
 static void P60_a_restarted_process_is_accepted_as_soon_as_it_answers(void **state)
 {
     const struct boot_epoch restarted = {.node = OTHER_NODE, .number = 6, .boot = 13, .addr = OTHER};
-    struct outside w = with_format(FORMAT_RECOVERY);
+    struct outside w = with_epochs();
     start(&w);
     announces(&w, OTHER_NODE, &restarted, 1);
     ticks_for(&w, 10000000);
@@ -83,7 +82,7 @@ static void P60_a_restarted_process_is_accepted_as_soon_as_it_answers(void **sta
 
 static void P60_a_move_is_accepted_after_silence_but_not_after_a_stall(void **state)
 {
-    struct outside w = with_format(FORMAT_RECOVERY);
+    struct outside w = with_epochs();
     start(&w);
     announces(&w, OTHER_NODE, &copy, 1);
     assert_int_equal(sent.announcements_replied, 0); /* Two nodes that have both moved would never stop replying. */
@@ -96,19 +95,9 @@ static void P60_a_move_is_accepted_after_silence_but_not_after_a_stall(void **st
     stop(&w);
 }
 
-static void P60_before_the_format_no_address_is_probed(void **state)
-{
-    struct outside w = with_format(FORMAT_RECOVERY - 1);
-    start(&w);
-    announces(&w, OTHER_NODE, &copy, 1);
-    assert_int_equal(accepted_boot(&w), copy.boot);
-    assert_int_equal(sent.steps[IDENTITY_PROBE], 0);
-    stop(&w);
-}
-
 static void P60_a_refused_process_ends_after_its_replicas_are_durably_old(void **state)
 {
-    struct outside w = with_format(FORMAT_RECOVERY);
+    struct outside w = with_epochs();
     start(&w);
     refuses(&w, boot_epoch_boot(w.n) + 2); /* It is meant for an earlier process. */
     assert_int_equal(sent.steps[IDENTITY_YIELD], 0);
@@ -126,7 +115,7 @@ static void P60_a_refused_process_ends_after_its_replicas_are_durably_old(void *
 
 static void P60_an_accepted_process_ignores_a_refusal_and_the_epoch_of_its_copy(void **state)
 {
-    struct outside w = with_format(FORMAT_RECOVERY);
+    struct outside w = with_epochs();
     start(&w);
     announces(&w, OTHER_NODE, (struct boot_epoch[]){holder, w.n->manifest.epochs[0]}, 2);
     refuses(&w, boot_epoch_boot(w.n));
@@ -139,7 +128,7 @@ static void P60_an_accepted_process_ignores_a_refusal_and_the_epoch_of_its_copy(
 
 static void P60_a_node_that_was_set_back_restarts_once_it_is_accepted(void **state)
 {
-    struct outside w = with_format(FORMAT_RECOVERY);
+    struct outside w = with_epochs();
     start(&w);
     uint32_t tag = w.n->epochs.tag;
     announces(&w, OTHER_NODE, (struct boot_epoch[]){holder, {.node = NODE, .number = 9, .boot = 99, .addr = ME}}, 2);
@@ -159,7 +148,6 @@ int main(void)
         cmocka_unit_test(P60_a_higher_epoch_does_not_displace_a_process_that_answers),
         cmocka_unit_test(P60_a_restarted_process_is_accepted_as_soon_as_it_answers),
         cmocka_unit_test(P60_a_move_is_accepted_after_silence_but_not_after_a_stall),
-        cmocka_unit_test(P60_before_the_format_no_address_is_probed),
         cmocka_unit_test(P60_a_refused_process_ends_after_its_replicas_are_durably_old),
         cmocka_unit_test(P60_an_accepted_process_ignores_a_refusal_and_the_epoch_of_its_copy),
         cmocka_unit_test(P60_a_node_that_was_set_back_restarts_once_it_is_accepted),

@@ -28,13 +28,12 @@ static void a_held_poll_shows_that_a_controller_leads(void **state)
     stop(&w);
 }
 
-/* True if the node polls its second controller within three seconds. Format 0: the node has no view yet. */
-static bool leaves_first_controller(uint32_t format, uint64_t report_gap_us, bool controller_holds_polls)
+/* True if the node polls its second controller within three seconds. */
+static bool leaves_first_controller(uint64_t report_gap_us, bool controller_holds_polls)
 {
     struct outside w = member();
     strcpy(w.manifest.controllers[w.manifest.n_controllers++], THIRD);
     start(&w);
-    w.n->view.format = format;
     bool has_left = false;
     for (uint64_t us = 0; us < 3000000 && !has_left; us += TICK_US) {
         if (us % report_gap_us == 0)
@@ -53,9 +52,8 @@ static bool leaves_first_controller(uint32_t format, uint64_t report_gap_us, boo
 static void frequent_reports_do_not_keep_a_node_at_a_dead_controller(void **state)
 {
     for (uint64_t gap_us = TICK_US; gap_us <= 1000000; gap_us *= 10) {
-        assert_true(leaves_first_controller(0, gap_us, false));
-        assert_true(leaves_first_controller(FORMAT_GATE, gap_us, false));
-        assert_false(leaves_first_controller(FORMAT_GATE, gap_us, true));
+        assert_true(leaves_first_controller(gap_us, false));
+        assert_false(leaves_first_controller(gap_us, true));
     }
 }
 

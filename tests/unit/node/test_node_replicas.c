@@ -292,7 +292,6 @@ static void P121_a_missing_log_or_directory_is_damage_and_ends_no_node(void **st
     for (unsigned is_error = 0; is_error < 2; is_error++) {
         struct outside w = member();
         struct wal_recovered lost = {.created = true};
-        w.manifest.format = FORMAT_HEALTH;
         w.manifest.epochs[0] = (struct boot_epoch){.node = NODE, .number = 1, .boot = 1};
         w.manifest.epochs[1] = (struct boot_epoch){.node = NODE + 1, .number = 1, .boot = 2};
         w.manifest.n_epochs = 2;

@@ -27,17 +27,16 @@ static void full_member_expects(uint64_t member, uint64_t returning_bytes)
     receive(&node, &m);
 }
 
-static void start_in_format(uint32_t format)
+static void start_member(void)
 {
     node = member_of_three();
-    node.manifest.format = format;
     start(&node);
     one_entry_is_committed(&node);
 }
 
 static void lead_full_members(void)
 {
-    start_in_format(FORMAT_NEWEST);
+    start_member();
     lead_after(&node, TERM - 1);
     full_member_expects(2, 0);
     full_member_expects(3, 0);
@@ -75,15 +74,12 @@ static void a_write_waits_only_for_a_compaction_whose_end_gives_room(void **stat
     stop(&node);
 }
 
-static void only_a_new_leader_is_told_of_returning_space(void **state)
+static void a_member_tells_its_leader_of_returning_space(void **state)
 {
-    for (uint32_t format = FORMAT_SURVEY - 1; format <= FORMAT_SURVEY; format++) {
-        start_in_format(format);
-        own_disk_has(FULL_BYTES, 40 * MIB, 0);
-        uint64_t reported_bytes = member_disks_report(node.n, replica()).returning_bytes;
-        assert_int_equal(reported_bytes, format == FORMAT_SURVEY ? 40 * MIB : 0);
-        stop(&node);
-    }
+    start_member();
+    own_disk_has(FULL_BYTES, 40 * MIB, 0);
+    assert_int_equal(member_disks_report(node.n, replica()).returning_bytes, 40 * MIB);
+    stop(&node);
 }
 
 int main(void)
@@ -92,7 +88,7 @@ int main(void)
         cmocka_unit_test(a_write_waits_for_a_member_that_is_slower_than_the_leader),
         cmocka_unit_test(no_write_waits_for_the_space_of_a_minority),
         cmocka_unit_test(a_write_waits_only_for_a_compaction_whose_end_gives_room),
-        cmocka_unit_test(only_a_new_leader_is_told_of_returning_space),
+        cmocka_unit_test(a_member_tells_its_leader_of_returning_space),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,10 +25,9 @@ static void append_committed(struct outside *w, uint64_t index, size_t bytes)
 }
 
 /* The member has applied an entry that its log is still writing, and has begun a save. */
-static struct outside member_ahead_of_its_log(uint32_t format, size_t entry_bytes)
+static struct outside member_ahead_of_its_log(size_t entry_bytes)
 {
     struct outside w = member_of_three();
-    w.manifest.format = format;
     start(&w);
     w.n->options.snapshot_bytes = 1 << 30;
     append_committed(&w, 1, 0);
@@ -43,7 +42,7 @@ static struct outside member_ahead_of_its_log(uint32_t format, size_t entry_byte
 
 static struct outside member_with_a_waiting_save(void)
 {
-    struct outside w = member_ahead_of_its_log(FORMAT_EXTENTS, WAL_LARGE_ENTRY_BYTES);
+    struct outside w = member_ahead_of_its_log(WAL_LARGE_ENTRY_BYTES);
     assert_int_equal(w.asked[NODE_SAVE], 0);
     return w;
 }
@@ -61,16 +60,9 @@ static void assert_offers(struct outside *w, unsigned entries)
     assert_int_equal(replica(w)->save_offer.n, entries);
 }
 
-static void an_older_format_offers_nothing_and_does_not_wait(void **state)
-{
-    struct outside w = member_ahead_of_its_log(FORMAT_EXTENTS - 1, WAL_LARGE_ENTRY_BYTES);
-    assert_offers(&w, 0);
-    stop(&w);
-}
-
 static void a_save_of_small_entries_does_not_wait(void **state)
 {
-    struct outside w = member_ahead_of_its_log(FORMAT_EXTENTS, WAL_LARGE_ENTRY_BYTES / 2);
+    struct outside w = member_ahead_of_its_log(WAL_LARGE_ENTRY_BYTES / 2);
     assert_offers(&w, 0);
     stop(&w);
 }
@@ -162,7 +154,6 @@ static void a_stop_does_not_wait_for_the_save_and_releases_its_entries(void **st
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_older_format_offers_nothing_and_does_not_wait),
         cmocka_unit_test(a_save_of_small_entries_does_not_wait),
         cmocka_unit_test(a_save_begins_when_the_log_has_its_large_entries),
         cmocka_unit_test(a_hanging_log_delays_a_save_only_until_the_deadline),

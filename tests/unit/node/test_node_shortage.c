@@ -32,20 +32,14 @@ static void own_disk_has(uint64_t free_bytes)
     step(&node, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = free_bytes, .disk_total = DISK_BYTES});
 }
 
-static void start_in_format(uint32_t format)
+static int setup(void **state)
 {
     node = member_of_three();
-    node.manifest.format = format;
     node.watch = count;
     appends_to_small = rooms_to_small = wishes = must_go = handovers = 0;
     start(&node);
     own_disk_has(AMPLE_BYTES);
     one_entry_is_committed(&node);
-}
-
-static int setup(void **state)
-{
-    start_in_format(FORMAT_NEWEST);
     return 0;
 }
 

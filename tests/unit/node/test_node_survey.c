@@ -31,8 +31,7 @@ static void run_half_second(struct outside *w)
 {
     struct ctrl_shard shards[4] = {{0}};
     ticks_for(w, 400000);
-    answer_poll(w, (struct ctrl_view){
-                       .cluster = CLUSTER, .version = 9, .format = FORMAT_SURVEY, .nshards = 4, .shards = shards});
+    answer_poll(w, (struct ctrl_view){.cluster = CLUSTER, .version = 9, .nshards = 4, .shards = shards});
 }
 
 static struct outside started(struct outside w)
@@ -111,7 +110,7 @@ static void a_peer_that_has_moved_begins_without_misses(void **state)
 /* ---- the leader ---- */
 
 struct spare {
-    bool is_dead, is_old;
+    bool is_dead;
     uint64_t unreached; /* A node, or 0. */
 };
 
@@ -119,7 +118,7 @@ static void report(struct outside *w, unsigned i, const struct spare *s)
 {
     struct ctrl_report_metric row = {0, CTRL_METRIC_UNREACHED, s->unreached, 1};
     struct ctrl_report r = {.node = FIRST_SPARE + i, .metrics = &row, .n_metrics = s->unreached != 0};
-    r.format = FORMAT_SURVEY - s->is_old;
+    r.format = FORMAT_FLOOR;
     snprintf(r.addr, sizeof r.addr, "10.0.0.%u:7400", i);
     ctrl_plan_report(w->n->replicas[0]->plan, &r, w->now_us);
 }
@@ -145,16 +144,16 @@ static void a_round_costs_one_message_for_each_node_and_closed_port(void **state
     stop(&w);
 }
 
-static void dead_and_old_nodes_take_no_part(void **state)
+static void dead_nodes_take_no_part(void **state)
 {
     struct outside w = started(lone_controller());
-    struct spare spares[SPARES] = {[1].is_old = true, [3].unreached = FIRST_SPARE};
+    struct spare spares[SPARES] = {[3].unreached = FIRST_SPARE};
     lead_rounds(&w, spares, 1);
     spares[0].is_dead = true;
     lead_rounds(&w, spares, 5);
     lead_rounds(&w, spares, 1);
-    assert_int_equal(seen.of_spare[0] + seen.of_spare[1], 0);
-    assert_int_equal(seen.assignments, SPARES - 2);
+    assert_int_equal(seen.of_spare[0], 0);
+    assert_int_equal(seen.assignments, SPARES - 1);
     stop(&w);
 }
 
@@ -165,7 +164,7 @@ int main(void)
         cmocka_unit_test(an_assignment_lasts_only_while_it_is_renewed),
         cmocka_unit_test(a_peer_that_has_moved_begins_without_misses),
         cmocka_unit_test(a_round_costs_one_message_for_each_node_and_closed_port),
-        cmocka_unit_test(dead_and_old_nodes_take_no_part),
+        cmocka_unit_test(dead_nodes_take_no_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -15,6 +15,11 @@ static struct {
     struct table *table;
     struct kv *kv;
     bool is_full;
+    bool is_slow; /* The replies are still on the link. */
+    struct {
+        uint64_t id, received;
+    } stream;
+    uint64_t busy_sent; /* The number of sent pieces in the last BUSY. */
     uint64_t bytes, frozen_bytes;
 } destination;
 
@@ -36,6 +41,8 @@ static struct kv_shard_status destination_status(void)
     return st;
 }
 
+static void stream_end(void) { destination.stream = (typeof(destination.stream)){.id = destination.stream.id + 1}; }
+
 static void watch(struct outside *w, uint64_t conn, const struct msg *m)
 {
     const struct msg_pull_reply *a = &m->pull_reply;
@@ -43,9 +50,14 @@ static void watch(struct outside *w, uint64_t conn, const struct msg *m)
         destination.site_watch(w, conn, m);
         return;
     }
-    bool is_next =
-        a->round == destination_status().import_round && bytes_eq(a->after, kv_import_cursor(destination.kv, shard()));
-    if (a->err || destination.is_full || !is_next)
+    if (a->err == RGKV_BUSY)
+        destination.busy_sent = a->sent;
+    if (a->err || destination.is_slow || m->id != destination.stream.id)
+        return;
+    assert_int_equal(a->sent, destination.stream.received++);
+    if (destination.is_full || a->pulled.done)
+        stream_end();
+    if (destination.is_full)
         return;
     destination.bytes += a->rows.len;
     destination.frozen_bytes += status_of(w, shard()).state == KV_FROZEN ? a->rows.len : 0;
@@ -63,12 +75,15 @@ static void watch(struct outside *w, uint64_t conn, const struct msg *m)
                                               .hash = a->pulled.hash});
 }
 
+/* Grants the next piece of the stream, or repeats that request if the piece has not arrived. */
 static void pull(struct site *s)
 {
-    struct msg m = {.kind = MSG_PULL, .id = 1, .cluster = CLUSTER};
+    struct msg m = {.kind = MSG_PULL, .id = destination.stream.id, .cluster = CLUSTER};
     m.pull = (struct msg_pull){.gid = 3, .incarnation = 1, .shard = shard(), .epoch = EPOCH};
     m.pull.round = destination_status().import_round;
     m.pull.after = kv_import_cursor(destination.kv, shard());
+    m.pull.received = destination.stream.received;
+    m.pull.granted = m.pull.received + 1;
     receive(&s->w, &m);
     site_settle(s);
     site_wait(s, PIECE_US);
@@ -99,7 +114,7 @@ static int setup(void **state)
     struct site *s = *state;
     for (unsigned i = 0; i < FILE_BYTES / WRITE_BYTES; i++)
         assert_int_equal(write_to(s, ALICE, "f"), RGKV_OK);
-    destination = (typeof(destination)){.site_watch = s->w.watch, .table = table_mem_new()};
+    destination = (typeof(destination)){.site_watch = s->w.watch, .table = table_mem_new(), .stream.id = 1};
     s->w.watch = watch;
     assert_int_equal(kv_open(destination.table, 4, SHARDS, &destination.kv), RGKV_OK);
     destination_apply((struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_NEWEST});
@@ -134,6 +149,9 @@ static int teardown(void **state)
 static void P16_a_move_ends_under_writers_that_never_rest(void **state)
 {
     struct site *s = *state;
+    /* Until a single piece exceeds the allowance, each round gives the writers a head start, which doubles with what
+     * they earn. That is log2(2 * FILE_BYTES / piece) rounds after the first. The remaining rounds halve. */
+    const uint64_t round_bytes = 2 * THROTTLE_FIRST_BYTES, bytes_max = FILE_BYTES + 7 * round_bytes + 2 * round_bytes;
     uint64_t estimate = 0;
     while (destination_status().state != KV_PREPARED) {
         for (uint64_t client = ALICE; client <= BOB; client++) {
@@ -143,7 +161,7 @@ static void P16_a_move_ends_under_writers_that_never_rest(void **state)
                 write_to(s, client, "f");
         }
         pull(s);
-        assert_true(destination.bytes < 6ull * (FILE_BYTES + THROTTLE_FIRST_BYTES));
+        assert_true(destination.bytes < bytes_max);
         struct kv_copy_size size = kv_copy_size(site_replica(s)->kv, shard());
         estimate = size.counted_bytes + size.changed_bytes;
     }
@@ -218,8 +236,9 @@ static void P141_writers_go_on_while_the_pieces_carry_only_deletions(void **stat
     site_wait(s, THROTTLE_STALL_US);
     pull(s);
     assert_in_range(write_until_slowed(s, ALICE), 1, 20);
-    pull(s);
-    assert_in_range(destination.bytes - bytes, 1, PULL_CHUNK_BYTES);
+    for (unsigned i = 0; i < 2 * WRITE_BYTES / PULL_STREAM_PIECE_BYTES; i++) /* A piece earns half of its size. */
+        pull(s);
+    assert_in_range(destination.bytes - bytes, 1, WRITE_BYTES / 2);
     assert_int_equal(s->mounts[ALICE].err, RGKV_OK);
 }
 
@@ -264,15 +283,20 @@ static void a_destination_that_takes_nothing_slows_nobody(void **state)
     assert_int_equal(write_until_slowed(s, ALICE), 100);
 }
 
-static void a_large_piece_is_not_sent_again_at_once(void **state)
+static void a_repeated_request_gets_no_piece_again(void **state)
 {
     struct site *s = *state;
-    write_until_slowed(s, ALICE);
-    destination.is_full = true;
+    destination.is_slow = true;
     s->w.replies_bytes = 0;
     for (unsigned i = 0; i < 5; i++)
         pull(s);
-    assert_in_range(s->w.replies_bytes, 3 * PULL_CHUNK_BYTES, 5 * PULL_CHUNK_BYTES);
+    assert_in_range(s->w.replies_bytes, PULL_STREAM_PIECE_BYTES / 2, PULL_STREAM_PIECE_BYTES);
+    assert_int_equal(destination.busy_sent, destination.stream.received + 1);
+    const uint64_t bytes = destination.bytes;
+    destination.is_slow = false;
+    stream_end(); /* The BUSY has shown that the piece is lost. */
+    pull(s);
+    assert_true(destination.bytes >= bytes + PULL_STREAM_PIECE_BYTES / 2);
 }
 
 static void an_abort_frees_the_writers(void **state)
@@ -371,7 +395,7 @@ int main(void)
         THROTTLED_TEST(a_refused_change_keeps_its_turn),
         THROTTLED_TEST(no_change_waits_beyond_the_bound),
         THROTTLED_TEST(a_destination_that_takes_nothing_slows_nobody),
-        THROTTLED_TEST(a_large_piece_is_not_sent_again_at_once),
+        MOVE_TEST(a_repeated_request_gets_no_piece_again),
         THROTTLED_TEST(an_abort_frees_the_writers),
         THROTTLED_TEST(a_deposed_leader_refuses_what_waits),
         MOVE_TEST(P125_the_loop_reads_no_cold_row_for_pieces_counts_or_saves),

@@ -231,6 +231,7 @@ static void P29_a_leader_whose_disk_is_nearly_full_hands_over(void **state)
     start(&w);
     other_says(&w, (struct raft_message){.kind = RAFT_APPEND, .term = 1});
     lead_after(&w, 1);
+    others_have_the_log(&w);
     step(&w, (struct node_input){.kind = NODE_DISK_SPACE, .disk_free = DISK_LOW_WATER_BYTES_MAX, .disk_total = 1ull << 40});
     hear_for(&w, 1000000);
     assert_false(hands_over(&w));
