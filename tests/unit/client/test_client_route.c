@@ -854,6 +854,19 @@ static void a_leader_that_falls_silent_is_left_although_its_followers_still_name
     fake_free(f);
 }
 
+static void a_client_asks_for_fields_once_its_view_has_their_format(void **state)
+{
+    struct fake *f = fake_connected();
+    f->answers_polls = false;
+    fake_to(f, f->now + 50000);
+    for (f->view.format = FORMAT_FLOOR; f->view.format <= FORMAT_NEWEST; f->view.format++) {
+        fake_view_newer(f);
+        fake_to(f, f->now + 50000);
+        assert_int_equal(f->poll.m.poll.fields, f->view.format >= FORMAT_FIELDS);
+    }
+    fake_free(f);
+}
+
 static void a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole(void **state)
 {
     struct fake *f = fake_connected();
@@ -958,6 +971,7 @@ int main(void)
         cmocka_unit_test(between_the_steps_of_a_rename_there_are_pauses),
         cmocka_unit_test(a_leader_that_falls_silent_is_left_although_its_followers_still_name_it),
         cmocka_unit_test(a_brief_view_that_does_not_fit_is_asked_for_again_as_a_whole),
+        cmocka_unit_test(a_client_asks_for_fields_once_its_view_has_their_format),
         cmocka_unit_test(a_leader_that_answers_late_gets_all_requests_again_and_more_time),
         cmocka_unit_test(a_reply_that_cannot_be_decoded_ends_a_read_and_leaves_a_change_open),
     };
