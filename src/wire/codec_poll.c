@@ -19,7 +19,10 @@ enum { POLL_DELTA = 1, POLL_FIELDS = 2, POLL_FLAGS_ALL = 3 };
 #define NODE_FACTS 8u
 static const struct ctrl_report no_report;
 
-static const struct ctrl_report *report_of(const struct msg *m) { return m->poll.has_report ? &m->poll.report : &no_report; }
+static const struct ctrl_report *report_of(const struct msg *m)
+{
+    return m->poll.has_report ? &m->poll.report : &no_report;
+}
 
 /* A replica's shards travel all or not at all: a shard that is left out would be believed gone. One whose shards do
  * not fit any more is told as a follower, whose shards nobody asks about. */
@@ -52,7 +55,8 @@ static void put_report_member(struct body_out *o, const struct ctrl_report_membe
 
 static void put_report_shard(struct body_out *o, const struct ctrl_report_shard *s)
 {
-    put_row(o, TABLE_REPORT_SHARDS, (uint64_t[]){pair_of(s->shard, s->state), s->epoch, s->keys, s->bytes, s->progress});
+    put_row(o, TABLE_REPORT_SHARDS,
+            (uint64_t[]){pair_of(s->shard, s->state), s->epoch, s->keys, s->bytes, s->progress});
 }
 
 static bool has_lineages(const struct ctrl_report_shard *shards, unsigned n)
@@ -337,8 +341,8 @@ static void take_report(struct body_in *in, struct msg_poll *poll)
 
 static bool report_empty(const struct ctrl_report *r)
 {
-    return !r->node && !r->addr[0] && !r->version[0] && !r->boot_us && !r->disk_free && !r->disk_total && !r->memory_bytes &&
-           !r->stall_us && !r->n_replicas && !r->n_metrics;
+    return !r->node && !r->addr[0] && !r->version[0] && !r->boot_us && !r->disk_free && !r->disk_total &&
+           !r->memory_bytes && !r->stall_us && !r->n_replicas && !r->n_metrics;
 }
 
 static void poll_decode(struct body_in *in, struct msg *m)
@@ -365,10 +369,14 @@ const struct codec codec_poll = {
                          [TABLE_METRICS] = {.columns = 3, .rows_max = METRICS_PER_REPORT_MAX}}},
     .bulk_max = ADDR_BYTES_MAX + 32 + (REPLICAS_MAX + REPORT_SHARDS_MAX) * sizeof(uint64_t) +
                 REPORT_SHARDS_MAX * sizeof(struct shard_lineage) +
-                (REPLICAS_MAX * REPLICA_FACTS + NODE_FACTS) * sizeof(uint64_t) + REPLICAS_MAX * sizeof(struct old_copy) +
+                (REPLICAS_MAX * REPLICA_FACTS + NODE_FACTS) * sizeof(uint64_t) +
+                REPLICAS_MAX * sizeof(struct old_copy) +
                 REPORT_DIRECTORIES_MAX * (6 * sizeof(uint64_t) + KEY_COMPONENT_BYTES_MAX + UINT8_MAX),
     .rows = poll_rows,
     .encode = poll_encode,
     .decode = poll_decode,
 };
-static_assert(REPORT_SHARDS_MAX * 5 * 8 + REPLICAS_MAX * (10 + MEMBERS_MAX * 3) * 8 + METRICS_PER_REPORT_MAX * 3 * 8 + 256 <= FRAME_BODY_BYTES_MAX, "a report fits into a body");
+static_assert(REPORT_SHARDS_MAX * 5 * 8 + REPLICAS_MAX * (10 + MEMBERS_MAX * 3) * 8 + METRICS_PER_REPORT_MAX * 3 * 8 +
+                      256 <=
+                  FRAME_BODY_BYTES_MAX,
+              "a report fits into a body");

@@ -7,8 +7,8 @@
 
 enum {
     ROW_NEAR_LIMIT = 45, /* Label: the used bytes, and FULL_BIT. Value: the limit. */
-    ROW_NAME = 46,       /* Follows a directory's row. Label and value: the next 16 bytes of the name, padded with zeros. */
-    ROW_ROLLBACK = 49,   /* The name is VOLUME/SNAPSHOT. */
+    ROW_NAME = 46, /* Follows a directory's row. Label and value: the next 16 bytes of the name, padded with zeros. */
+    ROW_ROLLBACK = 49, /* The name is VOLUME/SNAPSHOT. */
     ROW_DISK_FLAGS = 50,
     ROW_WAITS_FOR_READ = 51,
     ROW_WRITE_MIN = 52,
@@ -84,7 +84,8 @@ static struct ctrl_report_metric first_row_of(uint32_t scope, const struct ctrl_
     if (d->fact == DIRECTORY_LARGEST)
         return (struct ctrl_report_metric){scope, ROW_LARGEST, d->shard, d->used_bytes};
     if (d->fact == DIRECTORY_ROLLBACK || d->fact == DIRECTORY_SILENT_OWNER)
-        return (struct ctrl_report_metric){scope, d->fact == DIRECTORY_ROLLBACK ? ROW_ROLLBACK : ROW_SILENT_OWNER, 0, 1};
+        return (struct ctrl_report_metric){scope, d->fact == DIRECTORY_ROLLBACK ? ROW_ROLLBACK : ROW_SILENT_OWNER, 0,
+                                           1};
     const uint64_t label = MIN(d->used_bytes, FULL_BIT - 1) | (d->fact == DIRECTORY_FULL ? FULL_BIT : 0);
     return (struct ctrl_report_metric){scope, ROW_NEAR_LIMIT, label, d->limit_bytes};
 }
@@ -196,27 +197,57 @@ static unsigned take_directories(const struct ctrl_report *r, uint32_t scope, st
 static bool take_fact(const struct ctrl_report_metric *row, struct ctrl_report *r, struct ctrl_report_replica *replica)
 {
     switch (row->id) {
-    case CTRL_METRIC_FORMAT: r->format = (uint32_t)MIN(row->value, UINT8_MAX); return true;
-    case ROW_MACHINE_ID: r->machine_id = row->value; return true;
-    case ROW_WAITS_FOR_READ: r->waits_for_read = row->value; return true;
-    case ROW_WRITE_MIN: r->write_min_us = row->value; return true;
-    case ROW_WRITE_MAX: r->write_max_us = row->value; return true;
-    case ROW_MENDED_BOOT: r->mended_boot = row->value; return true;
-    case ROW_COPIES_ON_WRITE: r->copies_on_write = row->value; return true;
-    case ROW_DISK_FLAGS: replica->disk_flags = row->value; return true;
-    case ROW_AWAITS_SPACE: replica->awaits_space = row->value; return true;
-    case ROW_RETURNING_STAMP: replica->returning_stamp_us = row->value; return true;
-    case ROW_FORK_PARENT: replica->fork.parent = row->value; return true;
-    case ROW_FORK_INDEX: replica->fork.index = row->value; return true;
-    case ROW_FORK_TERM: replica->fork.term = row->value; return true;
-    case ROW_DROPPED_EPOCH: replica->dropped_epoch = row->value; return true;
+    case CTRL_METRIC_FORMAT:
+        r->format = (uint32_t)MIN(row->value, UINT8_MAX);
+        return true;
+    case ROW_MACHINE_ID:
+        r->machine_id = row->value;
+        return true;
+    case ROW_WAITS_FOR_READ:
+        r->waits_for_read = row->value;
+        return true;
+    case ROW_WRITE_MIN:
+        r->write_min_us = row->value;
+        return true;
+    case ROW_WRITE_MAX:
+        r->write_max_us = row->value;
+        return true;
+    case ROW_MENDED_BOOT:
+        r->mended_boot = row->value;
+        return true;
+    case ROW_COPIES_ON_WRITE:
+        r->copies_on_write = row->value;
+        return true;
+    case ROW_DISK_FLAGS:
+        replica->disk_flags = row->value;
+        return true;
+    case ROW_AWAITS_SPACE:
+        replica->awaits_space = row->value;
+        return true;
+    case ROW_RETURNING_STAMP:
+        replica->returning_stamp_us = row->value;
+        return true;
+    case ROW_FORK_PARENT:
+        replica->fork.parent = row->value;
+        return true;
+    case ROW_FORK_INDEX:
+        replica->fork.index = row->value;
+        return true;
+    case ROW_FORK_TERM:
+        replica->fork.term = row->value;
+        return true;
+    case ROW_DROPPED_EPOCH:
+        replica->dropped_epoch = row->value;
+        return true;
     case ROW_OLD_COPY:
     case ROW_NEAR_LIMIT:
     case ROW_LARGEST:
     case ROW_ROLLBACK:
     case ROW_SILENT_OWNER:
-    case ROW_NAME: return true;
-    default: return false;
+    case ROW_NAME:
+        return true;
+    default:
+        return false;
     }
 }
 

@@ -16,11 +16,11 @@ static unsigned recoveries_sent(const struct ctrl_view *v)
     return n;
 }
 
-/* So do the non-voters of a group, after the recoveries: the group, this mark, and a bit for each place in its list of members. */
+/* So do the non-voters of a group, after the recoveries: the group, this mark, and a bit for each of its members. */
 #define MARK_NON_VOTERS 0x6e6f6e766f746572ull
-#define MARK_UNSOUND 0x756e736f756e6420ull /* The unsound members follow in the same way. */
+#define MARK_UNSOUND 0x756e736f756e6420ull        /* The unsound members follow in the same way. */
 #define MARK_SHARES_MACHINE 0x73686172696e6720ull /* These come after the founding format. */
-#define MARK_PACED 0x7061636564202020ull /* These come next. */
+#define MARK_PACED 0x7061636564202020ull          /* These come next. */
 
 static bool has_mark(const struct ctrl_member *m, uint64_t mark)
 {
@@ -80,11 +80,17 @@ static unsigned paced_sent(const struct ctrl_view *v)
     return MIN(groups_marked(v, MARK_PACED), VIEW_TOMBSTONES_MAX - older_marks_sent(v) - sharers_sent(v));
 }
 
-static unsigned marks_before_abandon(const struct ctrl_view *v) { return older_marks_sent(v) + sharers_sent(v) + paced_sent(v); }
+static unsigned marks_before_abandon(const struct ctrl_view *v)
+{
+    return older_marks_sent(v) + sharers_sent(v) + paced_sent(v);
+}
 
 /* The next mark: no group, this mark, and abandon_version. */
 #define MARK_ABANDON 0x6162616e646f6e20ull
-static bool abandon_sent(const struct ctrl_view *v) { return v->abandon_version && marks_before_abandon(v) < VIEW_TOMBSTONES_MAX; }
+static bool abandon_sent(const struct ctrl_view *v)
+{
+    return v->abandon_version && marks_before_abandon(v) < VIEW_TOMBSTONES_MAX;
+}
 
 /* The last mark: no group, this mark, and balancing_target. */
 #define MARK_BALANCING 0x62616c616e636520ull

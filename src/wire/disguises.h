@@ -11,8 +11,9 @@
 #include "wire/msg.h"
 
 /* Writes the report's metrics and its facts as rows, and returns their number. Rows that do not fit are left out. */
-unsigned report_disguise(const struct ctrl_report *r, struct ctrl_report_metric ret_rows[static METRICS_PER_REPORT_MAX]);
-/* Moves the facts from the metrics of a decoded report into its fields. `replicas` and `rows` are the report's arrays. */
+unsigned report_disguise(const struct ctrl_report *r,
+                         struct ctrl_report_metric ret_rows[static METRICS_PER_REPORT_MAX]);
+/* Moves the facts from the metrics of a decoded report into its fields. `replicas` and `rows` are its arrays. */
 void report_reveal(struct body_in *in, struct ctrl_report *r, struct ctrl_report_replica *replicas,
                    struct ctrl_report_metric *rows);
 

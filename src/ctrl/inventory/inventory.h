@@ -36,7 +36,7 @@ struct inventory_mount {
     struct machine_name name;
     char release[RELEASE_BYTES_MAX]; /* "": not known. */
     bool has_credential;
-    bool is_described; /* False in the stored record of a mount that sent no presence: only `locks=local` is known of its description. */
+    bool is_described; /* False in old records: only `locks=local` is known of its description. */
     struct mount_description description;
     bool taken_over;         /* A later mount has taken its volume. */
     uint64_t silent_since_s; /* When the mount stopped polling the controller. 0: it still polls. */

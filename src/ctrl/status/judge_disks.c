@@ -139,8 +139,7 @@ static void judge_wait(struct status *s, const struct plan_node *n)
         return;
     struct problem *p =
         problem_add(&s->problems, PROBLEM_DISK_HANGS, n->report.addr, "%s: the disk has not finished a %s for %s",
-                    n->report.addr, n->report.waits_for_read ? "read" : "write",
-                    phrase_duration(wait_us).text);
+                    n->report.addr, n->report.waits_for_read ? "read" : "write", phrase_duration(wait_us).text);
     remedy_add(p, REMEDY_INSPECT, n->report.addr,
                "See the kernel's log: the disk may be failing, frozen, overloaded or cut off.");
 }

@@ -77,7 +77,8 @@ bool member_awaits_space(const struct status *s, const struct status_group *g, c
     const struct ctrl_report_replica *r = reported(s, &g->group, m);
     const struct plan_node *n = plan_node(s->plan, m->node);
     return r && heard && heard->voter && plan_node_signs(n).full &&
-           (r->awaits_space || (plan_replica_metric(n, r, CTRL_METRIC_ROOM_MISSING) && !plan_member_commits(&l, m->id)));
+           (r->awaits_space ||
+            (plan_replica_metric(n, r, CTRL_METRIC_ROOM_MISSING) && !plan_member_commits(&l, m->id)));
 }
 
 bool group_is_stuck(const struct status *s, const struct status_group *g)

@@ -91,8 +91,13 @@ static void the_facts_of_a_node_are_these_metrics(void **state)
         .waits_for_read = true,
         .copies_on_write = true,
         .n_old_copies = 1,
-        .old_copies = &(struct old_copy){.gid = 1, .incarnation = 2, .member = 3, .history = 4, .stamp = 5,
-                                         .change_index = 6, .change_term = 7,
+        .old_copies = &(struct old_copy){.gid = 1,
+                                         .incarnation = 2,
+                                         .member = 3,
+                                         .history = 4,
+                                         .stamp = 5,
+                                         .change_index = 6,
+                                         .change_term = 7,
                                          .flags = OLD_COPY_INSPECTED | OLD_COPY_USABLE},
     });
     assert_disguised_as(&facts, &old);
@@ -101,11 +106,24 @@ static void the_facts_of_a_node_are_these_metrics(void **state)
 static void the_facts_of_a_replica_are_these_metrics(void **state)
 {
     static const struct ctrl_report_metric rows[] = {
-        {2, 50, 0, 5},  {2, 61, 0, 1},  {2, 71, 0, 21}, {2, 72, 0, 22}, {2, 73, 0, 23}, {2, 75, 0, 24},
-        {2, 57, 0, 25}, {2, 49, 0, 1},  {2, 46, 0x732f76, 0},
-        {2, 45, 90, 100}, {2, 46, 0x6867666564636261, 0x706f6e6d6c6b6a69}, {2, 46, 'q', 0},
-        {2, 45, 99 | UINT64_C(1) << 63, 100}, {2, 46, 'f', 0},
-        {2, 59, 3, 26}, {2, 46, 'l', 0}, {2, 60, 0, 1}, {2, 46, 'o', 0},
+        {2, 50, 0, 5},
+        {2, 61, 0, 1},
+        {2, 71, 0, 21},
+        {2, 72, 0, 22},
+        {2, 73, 0, 23},
+        {2, 75, 0, 24},
+        {2, 57, 0, 25},
+        {2, 49, 0, 1},
+        {2, 46, 0x732f76, 0},
+        {2, 45, 90, 100},
+        {2, 46, 0x6867666564636261, 0x706f6e6d6c6b6a69},
+        {2, 46, 'q', 0},
+        {2, 45, 99 | UINT64_C(1) << 63, 100},
+        {2, 46, 'f', 0},
+        {2, 59, 3, 26},
+        {2, 46, 'l', 0},
+        {2, 60, 0, 1},
+        {2, 46, 'o', 0},
     };
     static const struct ctrl_report_directory directories[] = {
         {DIRECTORY_ROLLBACK, .name = "v", .snapshot = "s"},
@@ -114,10 +132,14 @@ static void the_facts_of_a_replica_are_these_metrics(void **state)
         {DIRECTORY_LARGEST, .shard = 3, .used_bytes = 26, .name = "l"},
         {DIRECTORY_SILENT_OWNER, .name = "o"},
     };
-    static const struct ctrl_report_replica plain[2], with_facts[2] = {
-        [1] = {.disk_flags = DISK_DAMAGED | DISK_READS_SLOW, .awaits_space = true, .fork = {21, 22, 23},
-               .dropped_epoch = 24, .returning_stamp_us = 25, .n_directories = ARRAY_LEN(directories),
-               .directories = directories}};
+    static const struct ctrl_report_replica plain[2],
+        with_facts[2] = {[1] = {.disk_flags = DISK_DAMAGED | DISK_READS_SLOW,
+                                .awaits_space = true,
+                                .fork = {21, 22, 23},
+                                .dropped_epoch = 24,
+                                .returning_stamp_us = 25,
+                                .n_directories = ARRAY_LEN(directories),
+                                .directories = directories}};
     const struct msg old = poll_of((struct ctrl_report){.n_replicas = 2, plain, .n_metrics = ARRAY_LEN(rows), rows});
     const struct msg facts = poll_of((struct ctrl_report){.n_replicas = 2, with_facts});
     assert_disguised_as(&facts, &old);
@@ -139,8 +161,9 @@ static void names_of_all_lengths_travel_in_rows(void **state)
 static void a_full_table_drops_directories_before_metrics_and_keeps_the_format(void **state)
 {
     static struct ctrl_report_metric metrics[METRICS_PER_REPORT_MAX];
-    struct ctrl_report_replica replica = {
-        .n_directories = 1, .directories = &(struct ctrl_report_directory){DIRECTORY_SILENT_OWNER, .name = "o"}};
+    struct ctrl_report_replica replica = {.n_directories = 1,
+                                          .directories =
+                                              &(struct ctrl_report_directory){DIRECTORY_SILENT_OWNER, .name = "o"}};
     const struct ctrl_report_replica without_directory = {0};
     struct msg sent = poll_of((struct ctrl_report){.n_replicas = 1, &replica, .metrics = metrics, .format = 40});
     sent.poll.report.n_metrics = METRICS_PER_REPORT_MAX - 3;
