@@ -101,5 +101,6 @@ void command_check_supervise(const struct invocation *in)
         exit(command_finish(has_exited ? WEXITSTATUS(status) : COMMAND_WRONG));
     }
     kill(child, SIGKILL);
-    exit(command_check_report(outage_json("the process of the mount does not answer: it is stopped or hangs"), in->json));
+    exit(command_check_report(outage_json("the process of the mount does not answer: it is stopped or hangs"),
+                              in->json));
 }

@@ -5,11 +5,8 @@
 
 #include "base/quote.h"
 
-/* The mount has control files, so it lacks one only if it is older than this program. */
 static const char *advice_for(int number)
 {
-    if (number == ENOENT)
-        return ". The running mount is of an older release: restart it, or run rgkvfs upgrade";
     if (number == EHOSTDOWN || number == EKEYREJECTED)
         return ". This says why: rgkvfs health";
     return number == EACCES && geteuid() ? ". Run the command as the user who mounted, or with sudo" : "";

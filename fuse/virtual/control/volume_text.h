@@ -4,7 +4,6 @@
 
 #include "client/volume_list/volume_list.h"
 
-
 /* Appends a line for each directory, and then a note after "# " for each group that does not answer. */
 void volume_text_print(const struct volume_list *l, struct buf *out);
 /* The same as JSON: a line with an array of the directories, then a line {"note": TEXT} for each note. */

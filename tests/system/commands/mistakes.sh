@@ -29,11 +29,6 @@ check "also before a mount point" says 3 "did you mean health?" "$rgkvfs" helth 
 check "a control file as a command" says 3 "the file MOUNTPOINT/.ctrl/keys" "$rgkvfs" keys remove x
 check "a misspelt option of a command" says 3 "did you mean --json?" "$rgkvfs" status --jsno "$work/a"
 check "--json comes anywhere" says 0 '"' "$rgkvfs" nodes "$work/a" --json
-mkdir -p "$work/old/.ctrl" && echo "rgkvfs 0.16.0" >"$work/old/.ctrl/version"
-for command in verify repair locks; do
-    check "$command names an older mount" says 2 "of an older release" "$rgkvfs" $command "$work/old"
-done
-check "so does locks --json" says 2 "of an older release" "$rgkvfs" locks --json "$work/old"
 check "a rate per second is no mount point" says 3 "at least 64K" env -C "$work/a" "$rgkvfs" verify 1K/s
 commands=$("$rgkvfs" --help | sed -n '/^Commands/,/^$/s/^  .*   //p' | xargs -n 1)
 check "the usage lists the commands" grep -qx settled <<<"$commands"

@@ -60,12 +60,4 @@ done
 mount -t tmpfs -o ro tmpfs disk || die "no tmpfs"
 check_same "a disk that has become read-only gets one report" "$(run), $(run)" "0 sound: calm, 0"
 umount disk
-
-# ---- a mount of release 0.4.1 ----
-
-rm $state
-echo ok >kv/.ctrl/health
-echo "sound: a directory with a limit is full" >kv/.ctrl/status
-check "check has the warning of the first line" grep -q '"warnings": \[{"kind": "volume_full"' \
-    <("$rgkvfs" check --json ./kv)
 done_testing

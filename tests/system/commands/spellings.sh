@@ -1,6 +1,6 @@
 #!/bin/bash
-# How a command may be written, its help, and the reason that it gives for a refusal. Plain files stand in for the
-# mount, and the commands run as nobody, so that init, connect and plugin stop after they have parsed their arguments.
+# How a command may be written, and its help. Plain files stand in for the mount, and the commands run as nobody, so
+# that init, connect and plugin stop after they have parsed their arguments.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 120
 [ "$(id -u)" = 0 ] || skip "this needs root"
@@ -171,24 +171,4 @@ kv14 has too little room.
 Copies: 3. Healing: after 30m. Growth: off.
 No machine may fail."
 fi
-
-# ---- the reason of a refusal ----
-
-# logs LINE…: `error` is empty at its next read, and has these lines after that.
-logs() {
-    printf '2030-01-01T00:00:00.000Z %s\n' "$@" >later
-    rm kv/.ctrl/error
-    mkfifo kv/.ctrl/error
-    mv later kv/.ctrl/error 3>kv/.ctrl/error & # The read ends only after the rename.
-}
-own="ctrl-write /.ctrl/join ENOSPC the reason"
-logs "ctrl-write /.ctrl/join WARNING take care" "lock /file WARNING of another program"
-check_same "only its own warnings are printed" "$(run join 1 a ./kv)" "rgkvfs: warning: take care"
-ln -sf /dev/full kv/.ctrl/join
-logs "$own" "write /file ENOSPC of another program"
-check_same "a later failure is not taken for the reason" "$(run join 1 a ./kv)" "rgkvfs: the reason"
-unknown="rgkvfs: join: No space left on device; .ctrl/error of the mount may say more"
-check_same "neither is an earlier one" "$(run join 1 a ./kv)" "$unknown"
-logs "$own" "ctrl-write /.ctrl/join ENOSPC of another join"
-check_same "nor that of a simultaneous command" "$(run join 1 a ./kv)" "$unknown"
 done_testing

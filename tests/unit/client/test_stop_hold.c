@@ -145,7 +145,7 @@ static void without_a_leader_an_owner_counts_while_any_node_gets_its_renewals(vo
     assert_int_equal(run(f, HOLD_QUIET_US + SECOND_US), HOLD_UNNEEDED);
 }
 
-static void an_owner_counts_under_an_older_leader_and_for_its_lease_after_that(void **state)
+static void an_owner_counts_under_a_leader_without_owners_and_for_its_lease_after_that(void **state)
 {
     struct fixture *f = *state;
     f->says[A] = NULL;
@@ -236,7 +236,7 @@ static void a_silent_node_is_not_held(void **state)
     assert_int_equal(run(f, HOLD_SILENT_US + SECOND_US), HOLD_NO_NODE);
 }
 
-static void a_node_of_an_older_release_is_not_held(void **state)
+static void a_node_whose_account_has_no_hold_is_not_awaited(void **state)
 {
     struct fixture *f = *state;
     f->says[B] = "\"full\": false";
@@ -256,7 +256,7 @@ int main(void)
         TEST(a_voter_that_its_leader_misses_is_not_counted_on),
         TEST(the_wait_ends_when_a_needed_voter_is_stuck),
         TEST(without_a_leader_an_owner_counts_while_any_node_gets_its_renewals),
-        TEST(an_owner_counts_under_an_older_leader_and_for_its_lease_after_that),
+        TEST(an_owner_counts_under_a_leader_without_owners_and_for_its_lease_after_that),
         TEST(a_node_does_not_wait_for_an_ended_mount_of_its_machine),
         TEST(the_wait_names_each_machine_once_and_has_a_bound),
         TEST(a_machine_keeps_its_name_after_its_release),
@@ -265,7 +265,7 @@ int main(void)
         TEST(the_wait_ends_when_the_majority_is_lost),
         TEST(the_last_node_does_not_wait_for_the_owners_that_it_remembers),
         TEST(a_silent_node_is_not_held),
-        TEST(a_node_of_an_older_release_is_not_held),
+        TEST(a_node_whose_account_has_no_hold_is_not_awaited),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

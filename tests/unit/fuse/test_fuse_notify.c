@@ -35,7 +35,6 @@ static void figures_order_and_notices_are_no_change(void **state)
     assert_false(differ(STATE(LOST("a", "36 s"), FULL("db", "91 %")), STATE(LOST("a", "96 s"), FULL("db", "95 %"))));
     assert_false(differ(STATE("", FULL("a", "") "," FULL("b", "")), STATE("", FULL("b", "") "," FULL("a", ""))));
     assert_false(differ(STATE("", ""), STATE(PROBLEM("upgrade", "sound", "", ""), "")));
-    assert_false(differ(STATE("", ""), "{\"summary\":\"of an older release\",\"problems\":[]}"));
 }
 
 static void each_problem_and_each_warning_is_a_change(void **state)
