@@ -1,5 +1,5 @@
 #!/bin/bash
-# What operators see of volumes: `rgkvfs volumes`, /volumes.json, `rgkvfs evict` and `rgkvfs umount`.
+# What operators see of volumes: .ctrl/volumes, /volumes.json, `rgkvfs evict` and `rgkvfs umount`.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/http-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1

@@ -85,7 +85,8 @@ static void the_state_and_the_warnings_change_apart(void **state)
 static void hosts_are_named_but_commands_keep_their_addresses(void **state)
 {
     const char *output = "{\"summary\":\"degraded: a:1 is lost\",\"problems\":[{\"kind\":\"machine_lost\","
-                         "\"machine\":\"a:1\",\"text\":\"a:1 is lost\",\"advice\":\"Not b:1, but c:1:\","
+                         "\"machine\":\"a:1\",\"text\":\"a:1 is lost\",\"remedies\":[{\"action\":\"replace\","
+                         "\"text\":\"Not b:1, but c:1:\",\"command\":\"rgkvfs replace a:1 c:1\"}],"
                          "\"commands\":[\"rgkvfs replace a:1 c:1\"]}]}";
     const char *status = "{\"nodes\":[{\"addr\":\"a:1\",\"host\":\"kv1\"},{\"addr\":\"b:1\",\"host\":null},"
                          "{\"addr\":\"c:1\",\"host\":\"kv3\"}]}";
