@@ -453,7 +453,7 @@ static void send_refusal(struct conn *c, const struct msg *m)
         answer.refused.err = RGKV_NOT_PERMITTED;
         snprintf(answer.refused.why, sizeof(answer.refused.why), "%s", refusal_of(c).to_peer);
         c->set->counters.unproven += c->rejected == REJECTED_KEY && !is_local_roll_call(c, m);
-    } else if (!c->tls && !believes_user(c)) {
+    } else if (c->set->handshake && !c->tls && !believes_user(c)) {
         snprintf(answer.hello.addr, sizeof(answer.hello.addr), "%s", c->set->handshake->local_addr);
     }
     log_refusal(c, m);
@@ -499,7 +499,7 @@ static void leave_old_node(struct conn *c)
 
 bool handshake_admits(struct conn *c, const struct msg *m)
 {
-    const bool is_too_old = c->set->handshake && is_below_floor(c, m);
+    const bool is_too_old = is_below_floor(c, m);
     if (is_too_old && !c->own)
         c->rejected = REJECTED_RELEASE;
     if (c->rejected)

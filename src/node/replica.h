@@ -206,7 +206,9 @@ static inline bool replica_has_files(const struct replica *r) /* False once thei
     return r->files == FILES_KEPT && r->state != REPLICA_DELETING && r->state != REPLICA_DELETED;
 }
 bool replica_is_leader(const struct replica *r);
-/* Below the floor these two are false, and nothing can be proposed (node/core/floor.h). */
+uint32_t replica_format(const struct replica *r); /* By the applied state. FORMAT_NONE while the machine is closed. */
+/* False below the floor (node/core/floor.h). The next two are then false too, and replica_propose() refuses. */
+bool replica_has_floor(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */
 bool replica_serves(const struct node *n, const struct replica *r); /* It leads, and is not handing over to stop. */
 bool replica_serves_shard(const struct replica *r, uint32_t shard); /* By the applied state. Any number is fine. */

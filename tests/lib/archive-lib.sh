@@ -13,6 +13,17 @@ unpack() {
     cat "$evidence/claims"
 }
 
+# Ends the programs of a cluster's archive and deletes its files, so that another archive can be unpacked.
+discard_archive() {
+    kill_all
+    rm -rf "$work"/node? "$work"/keys/* "$work/web.key" "$evidence"
+}
+
+# releases_below_floor RELEASE…: prints the arguments, or with RGKVFS_FULL=1 all releases before the previous one.
+releases_below_floor() {
+    if [ -n "${RGKVFS_FULL:-}" ]; then sed '$d; s/ .*//' "$top_srcdir/tests/releases/commits"; else echo "$@"; fi
+}
+
 # Starts the archive's nodes, and mounts it at $m. No other function of these tests starts a node.
 start_archive() {
     local i
@@ -57,7 +68,14 @@ check_files() {
     check_same "$1: the replicas agree ($(<"$work/verified"))" "$verdict" 0
     [ -e "$evidence/volume-listing" ] || return 0
     mount_start prefix prefix=db,timeout=60
-    check "$1: the volume's snapshots" listing compare "$work/prefix" "$evidence/volume-listing" <(echo recount .)
+    check "$1: the volume's snapshots" listing compare "$work/prefix" "$evidence/volume-listing" \
+        <(echo recount . && sed -n "/^recover /p" "$evidence/in-flight")
+}
+
+# check_replicated_files NAME: checks files of group 101, the only group with three members. It needs no other group.
+check_replicated_files() {
+    check "$1: the files of group 101" \
+        listing compare "$m" "$evidence/listing" "$evidence/in-flight" greeting late zeros
 }
 
 # append_to PATH: changes an old file, and updates only that file in the listing.

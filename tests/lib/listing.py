@@ -2,6 +2,7 @@
 
     listing.py record MOUNT [DIRECTORY]     prints a line of JSON for each file; without DIRECTORY, also for snapshots
     listing.py compare MOUNT LISTING [IN_FLIGHT]    prints each difference, and fails if there is one
+    listing.py compare MOUNT LISTING IN_FLIGHT NAME…    the same for these top-level names alone
 
 A later line of a listing replaces an earlier one with the same path. IN_FLIGHT has a line for each operation that was
 unfinished when the nodes were killed:
@@ -10,6 +11,7 @@ unfinished when the nodes were killed:
     mkdir PATH        only a minority had the entry, so PATH is an empty directory or does not exist
     expire PATH       the file must be gone, because its lifetime has ended
     create PATH       the test has added this file to the listing
+    recover .         a recovery has given the files new inode numbers and etags
     recount PATH      the usage of this directory may have changed
 """
 import errno
@@ -31,6 +33,7 @@ BLOCK_BYTES = 4096
 CREDENTIALS = ".rgkvfs-keys"  # The cluster's own file, which only 0.4.1 lists.
 SCHEDULED_SNAPSHOTS = ".snapshots/@GMT-"
 CHANGED_BY_AN_ENTRY = ["mtime", "ctime", "nlink", "size", "user.rgkv.bytes", "user.rgkv.etag"]
+CHANGED_BY_A_RECOVERY = ["ino", "user.rgkv.etag"]
 CHANGED_BY_A_RENAME = ["ctime", "user.rgkv.etag"]
 
 
@@ -103,6 +106,10 @@ def finish_operation(words: list[str], wanted: Listing, found: Listing) -> None:
     if verb == "recount":
         forget(wanted[path], ["user.rgkv.bytes"])
         return
+    if verb == "recover":
+        for attributes in wanted.values():
+            forget(attributes, CHANGED_BY_A_RECOVERY)
+        return
     if verb == "rename":
         for name in [name for name in wanted if name == path or name.startswith(path + "/")]:
             wanted[words[2] + name[len(path):]] = wanted.pop(name)
@@ -134,11 +141,14 @@ def differences(wanted: Listing, found: Listing) -> Iterator[str]:
             yield f"{path}: is new"
 
 
-def compare(mount: Path, listing: Path, in_flight: Path | None = None) -> None:
+def compare(mount: Path, listing: Path, in_flight: Path | None = None, *only: Path) -> None:
+    names = list(map(str, only))
     wanted = dict(json.loads(line) for line in listing.read_text().splitlines())
-    found = list_mount(mount)
+    found = dict(entry for name in names for entry in walk(mount, name)) if names else list_mount(mount)
     for line in in_flight.read_text().splitlines() if in_flight else []:
         finish_operation(line.split(), wanted, found)
+    if names:
+        wanted = {path: attributes for path, attributes in wanted.items() if path.split("/")[0] in names}
     lines = list(differences(wanted, found))
     if lines:
         sys.exit("\n".join(lines))

@@ -209,15 +209,16 @@ static bool is_recovering(const struct node *n)
     return false;
 }
 
-static bool shares_group(const struct node *n, uint64_t node)
+/* Returns the member that `node` has in one of this node's groups, or NULL. */
+static const struct raft_member *shared_member(const struct node *n, uint64_t node)
 {
     for (unsigned i = 0; i < n->n_replicas; i++) {
         const struct raft_config *c = n->replicas[i]->raft ? raft_config(n->replicas[i]->raft) : NULL;
         for (unsigned k = 0; c && k < c->n; k++)
             if (c->members[k].node == node)
-                return true;
+                return &c->members[k];
     }
-    return false;
+    return NULL;
 }
 
 /* A full list evicts a node that shares no group with this one. Returns BOOT_EPOCHS_MAX if there is none. */
@@ -227,7 +228,7 @@ static unsigned allocate_index(struct node *n)
     if (m->n_epochs < BOOT_EPOCHS_MAX)
         return m->n_epochs++;
     for (unsigned i = 1; i < m->n_epochs; i++)
-        if (!shares_group(n, m->epochs[i].node))
+        if (!shared_member(n, m->epochs[i].node))
             return i;
     return BOOT_EPOCHS_MAX;
 }
@@ -252,7 +253,7 @@ static void learn(struct node *n, const struct boot_epoch *s, bool first_hand)
 {
     unsigned at = index_of(n, s->node);
     bool known = at < n->manifest.n_epochs;
-    if (!known && !first_hand && !shares_group(n, s->node))
+    if (!known && !first_hand && !shared_member(n, s->node))
         return;
     if (!known && (at = allocate_index(n)) == BOOT_EPOCHS_MAX)
         return;
@@ -449,6 +450,9 @@ void boot_epoch_give_up(struct node *n, uint64_t node)
     if (!node || !at || boot_epoch_is_lost(n, node))
         return;
     struct boot_epoch lost = at < n->manifest.n_epochs ? n->manifest.epochs[at] : (struct boot_epoch){.node = node};
+    const struct raft_member *member = shared_member(n, node);
+    if (!lost.addr[0] && member) /* The node was never met, or only before there were boot epochs. */
+        memcpy(lost.addr, member->addr, sizeof(lost.addr));
     mark_lost(&lost);
     learn(n, &lost, true);
     advance(n, 0);
@@ -521,11 +525,12 @@ bool boot_epoch_admit(struct node *n, uint64_t node, uint64_t conn, uint32_t tag
 const char *boot_epoch_addr(const struct node *n, uint64_t node)
 {
     unsigned at = index_of(n, node);
-    return node && at < n->manifest.n_epochs && n->epochs.peers[at].addr_fresh ? n->manifest.epochs[at].addr : NULL;
+    const bool is_fresh = node && at < n->manifest.n_epochs && n->epochs.peers[at].addr_fresh;
+    return is_fresh && n->manifest.epochs[at].addr[0] ? n->manifest.epochs[at].addr : NULL;
 }
 
 const char *boot_epoch_present_addr(const struct node *n, const struct ctrl_member *m)
 {
     const char *announced = m->node == n->manifest.node ? n->manifest.addr : boot_epoch_addr(n, m->node);
-    return announced && announced[0] ? announced : m->addr;
+    return announced ? announced : m->addr;
 }

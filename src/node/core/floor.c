@@ -1,18 +1,7 @@
 #include "node/core/floor.h"
 
-#include "base/mutant.h"
 #include "node/core/first_command.h"
 #include "node/internal.h"
-
-static bool is_below_floor(const struct replica *r)
-{
-    return (r->kv ? kv_format(r->kv) : ctrl_view(r->ctrl)->format) < FORMAT_FLOOR;
-}
-
-bool floor_is_reached(const struct replica *r)
-{
-    return (r->kv || r->ctrl) && (!is_below_floor(r) || (r->kv && MUTANT(serves_below_floor)));
-}
 
 /* Encodes the next entry on the way to the floor. A shard group goes straight to the cluster's format, if it is known. */
 static struct blob *next_entry(const struct node *n, const struct replica *r)
@@ -30,7 +19,7 @@ static struct blob *next_entry(const struct node *n, const struct replica *r)
 
 void floor_tick(struct node *n, struct replica *r)
 {
-    if (!replica_is_leader(r) || !is_below_floor(r))
+    if (!replica_is_leader(r) || replica_format(r) >= FORMAT_FLOOR)
         return;
     struct raft_status s;
     raft_status(r->raft, &s);

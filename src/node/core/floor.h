@@ -2,15 +2,13 @@
  *
  * Each log begins in the first format, and the log of an old release may end in any format. Below the floor a replica
  * takes part in raft and applies its log, but does nothing else. Its leader's only command is the entry of the format,
- * which a quorum can commit, so a dead member delays nothing. */
+ * which a quorum can commit, so a dead member delays nothing. replica_has_floor() keeps all other parts waiting. */
 #ifndef RGKV_NODE_FLOOR_H
 #define RGKV_NODE_FLOOR_H
 
 struct node;
 struct replica;
 
-/* True if the replica has applied the floor's format or a newer one. False while its state machine is closed. */
-bool floor_is_reached(const struct replica *r);
 /* Lets a leader below the floor propose the entry of the format. A new controller proposes its first command before. */
 void floor_tick(struct node *n, struct replica *r);
 

@@ -1,5 +1,5 @@
 #include "base/disk_marks.h"
-#include "node/core/floor.h"
+#include "base/mutant.h"
 #include "node/internal.h"
 
 struct replica *replica_create(struct node *n, const struct manifest_replica *desc)
@@ -149,10 +149,20 @@ void replica_refuse(struct node *n, struct replica *r, uint64_t conn, uint64_t r
 
 bool replica_is_leader(const struct replica *r) { return r->role == RAFT_LEADER; }
 
+uint32_t replica_format(const struct replica *r)
+{
+    return r->kv ? kv_format(r->kv) : r->ctrl ? ctrl_view(r->ctrl)->format : FORMAT_NONE;
+}
+
+bool replica_has_floor(const struct replica *r)
+{
+    return replica_format(r) >= FORMAT_FLOOR || (r->kv && MUTANT(serves_below_floor));
+}
+
 bool replica_serves(const struct node *n, const struct replica *r)
 {
     struct raft_status s;
-    if (!replica_is_leader(r) || !floor_is_reached(r))
+    if (!replica_is_leader(r) || !replica_has_floor(r))
         return false;
     if (!n->stopping)
         return true;
@@ -171,7 +181,7 @@ bool replica_serves_shard(const struct replica *r, uint32_t shard)
 bool replica_leads(const struct node *n, const struct replica *r)
 {
     struct raft_status s;
-    if (!replica_is_leader(r) || !floor_is_reached(r))
+    if (!replica_is_leader(r) || !replica_has_floor(r))
         return false;
     raft_status(r->raft, &s);
     return raft_config_voters(raft_config(r->raft)) == 1 || s.lease_contact_us + n->options.election_us >= n->now_us;
@@ -228,7 +238,7 @@ enum rgkv_err replica_propose(struct node *n, struct replica *r, struct blob *pa
     raft_status(r->raft, &s);
     struct raft_input in = {.kind = RAFT_PROPOSED, .n_payloads = 1, .payloads = &payload};
     bool was_dirty = r->dirty;
-    enum rgkv_err err = floor_is_reached(r) ? replica_try_step(n, r, &in) : RGKV_NOT_LEADER;
+    enum rgkv_err err = replica_has_floor(r) ? replica_try_step(n, r, &in) : RGKV_NOT_LEADER;
     if (err)
         r->dirty = was_dirty; /* Else a waiting request that proposes would be tried again in this turn, for ever. */
     if (!err && conn)

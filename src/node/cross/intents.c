@@ -191,7 +191,7 @@ static void piece_replied(struct node *n, struct replica *r, struct remote_call 
 
 void intents_tick(struct node *n, struct replica *r)
 {
-    if (!replica_is_leader(r) || n->stopping) {
+    if (!replica_is_leader(r) || !replica_has_floor(r) || n->stopping) {
         intents_step_down(n, r);
         return;
     }

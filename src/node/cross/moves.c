@@ -197,7 +197,7 @@ static bool check_shards(struct node *n, struct replica *r)
 void moves_tick(struct node *n, struct replica *r)
 {
     pull_source_tick(n, r);
-    if (!replica_is_leader(r) || !shard_log_has_view(n, r) || n->stopping) {
+    if (!replica_is_leader(r) || !replica_has_floor(r) || !shard_log_has_view(n, r) || n->stopping) {
         pulls_end(r);
         r->moves.phase_index = 0;
         r->moves.idle = false;

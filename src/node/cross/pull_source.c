@@ -3,7 +3,6 @@
 #include "base/mutant.h"
 #include "kv/move/cached.h"
 #include "kv/move/size.h"
-#include "node/core/floor.h"
 #include "node/internal.h"
 
 #define HOLD_US 200000u         /* The first request of a copy waits this long for a view or an entry. */
@@ -301,7 +300,7 @@ void pull_source_request(struct node *n, uint64_t conn, const struct msg *m)
     struct replica *r = node_group(n, m->pull.gid);
     if (!r || !r->kv || r->desc.incarnation != m->pull.incarnation || m->pull.shard >= kv_nshards(r->kv))
         refuse(n, conn, m, RGKV_WRONG_GROUP, "");
-    else if (!replica_is_leader(r) || !floor_is_reached(r))
+    else if (!replica_is_leader(r) || !replica_has_floor(r))
         refuse(n, conn, m, RGKV_NOT_LEADER, replica_leader_addr(n, r, NULL));
     else
         serve(n, r, conn, m);

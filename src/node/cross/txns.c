@@ -325,7 +325,7 @@ static void work_on(struct node *n, struct replica *r, struct txn_job *j, const 
 
 void txns_tick(struct node *n, struct replica *r)
 {
-    if (!replica_is_leader(r))
+    if (!replica_is_leader(r) || !replica_has_floor(r))
         return;
     pending_try_all(n, &r->txns.held_replies);
     sync_jobs(n, r);

@@ -1,7 +1,6 @@
 #include "base/hash_table.h"
 #include "ctrl/inventory/reconcile.h"
 #include "ctrl/plan/plan_state.h"
-#include "node/core/floor.h"
 #include "node/internal.h"
 
 #define RECONCILE_GAP_US 1000000u
@@ -13,7 +12,7 @@ struct greeting {
     UT_hash_handle hh;
 };
 
-static bool keeps_inventory(const struct replica *r) { return r && r->plan && floor_is_reached(r); }
+static bool keeps_inventory(const struct replica *r) { return r && r->plan && replica_has_floor(r); }
 
 /* ---- connections ---- */
 

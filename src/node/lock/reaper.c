@@ -1,7 +1,6 @@
 #include "node/lock/reaper.h"
 
 #include "base/mutant.h"
-#include "node/core/floor.h"
 #include "node/internal.h"
 #include "node/lock/silences.h"
 
@@ -78,7 +77,7 @@ void reaper_tick(struct node *n, struct replica *r)
     if (!replica_is_leader(r))
         return;
     catch_up(n, r);
-    if (!floor_is_reached(r))
+    if (!replica_has_floor(r))
         return;
     if (r->reaper.sessions_opened != kv_owner_sessions_opened(r->kv)) {
         r->reaper.sessions_opened = kv_owner_sessions_opened(r->kv);

@@ -5,7 +5,6 @@
 #include "base/mutant.h"
 #include "kv/lock/state.h"
 #include "node/core/list_guard.h"
-#include "node/core/floor.h"
 #include "node/internal.h"
 #include "rows/extent_map.h"
 
@@ -43,7 +42,7 @@ static enum verdict verdict_of_version(const struct replica *r, const struct kv_
 
 static enum verdict verdict_of(const struct node *n, const struct replica *r, const struct kv_request *q)
 {
-    if (!is_sound(n, r) || !keeps_table(r) || !floor_is_reached(r) || !replica_serves_shard(r, q->shard))
+    if (!is_sound(n, r) || !keeps_table(r) || !replica_has_floor(r) || !replica_serves_shard(r, q->shard))
         return VERDICT_REFUSES;
     if (q->local.version)
         return verdict_of_version(r, q);

@@ -133,7 +133,7 @@ static void say_msg(int fd, const struct msg *m)
     buf_release(&frame);
 }
 
-static void say_hello(int fd) { say_msg(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1}}); }
+static void say_hello(int fd) { say_msg(fd, &(struct msg){.kind = MSG_HELLO, .hello = {.client = 1, .version = PACKAGE_VERSION}}); }
 static void say_something(int fd, uint64_t id) { say_msg(fd, &(struct msg){.kind = MSG_CTRL_READ, .id = id, .ctrl_read = {.what = CTRL_READ_STATUS}}); }
 
 static void what_is_said_after_hello_arrives_in_order(void **state)
@@ -381,7 +381,7 @@ static const struct links_events link_events = {link_hello, link_up, link_down, 
 
 static void answer_hello(struct world *w)
 {
-    struct msg m = {.kind = MSG_HELLO, .hello = {.node = 5}};
+    struct msg m = {.kind = MSG_HELLO, .hello = {.node = 5, .version = PACKAGE_VERSION}};
     conn_send_msg(w->newest, &m);
 }
 
@@ -408,7 +408,7 @@ static uint64_t greeted(struct world *w, uint64_t node, int *fd)
 {
     unsigned before = w->hellos;
     *fd = stranger(w);
-    say_msg(*fd, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node}});
+    say_msg(*fd, &(struct msg){.kind = MSG_HELLO, .hello = {.node = node, .version = PACKAGE_VERSION}});
     UNTIL(w, w->hellos > before);
     return conn_id(w->newest);
 }

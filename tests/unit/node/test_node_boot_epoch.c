@@ -114,7 +114,7 @@ static void P33_a_node_that_was_set_back_restarts_and_marks_its_replicas_old(voi
     assert_true(restarts((struct boot_epoch){.node = NODE, .number = 4, .boot = 20})); /* Same number, other process. */
     assert_false(restarts((struct boot_epoch){.node = NODE, .number = 3, .boot = 8}));
     assert_false(restarts((struct boot_epoch){.node = NODE}));
-    assert_false(restarts((struct boot_epoch){.node = OTHER_NODE, .number = 9, .boot = 20, .addr = OTHER}));
+    assert_false(restarts((struct boot_epoch){.node = OTHER_NODE, .number = 9, .boot = 20})); /* It has no address. */
 }
 
 static void P33_a_node_that_knows_no_peer_ignores_epoch_0(void **state)

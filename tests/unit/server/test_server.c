@@ -59,7 +59,7 @@ static void start_server(struct world *w)
     struct server_options o = {.loop = &w->loop, .vfs = w->vfs, .data_dir = store_dir, .listen = w->addr,
         .table_budget_bytes = 8u << 20, .events = {on_line, on_stopped, on_failed}, .arg = w,
         .node = {.n_controllers = 1, .nshards = 4, .snapshot_bytes = -1, .election_us = 20000, .heartbeat_us = 5000,
-                 .manifest = &w->manifest, .version = "test"}};
+                 .manifest = &w->manifest, .version = PACKAGE_VERSION}};
     memcpy(o.node.controllers[0], w->addr, sizeof(w->addr));
     buf_clear(&why);
     if (server_new(&o, &w->server, &why))
