@@ -151,8 +151,7 @@ static uint64_t poll_begin(struct watcher *w, struct stream *s)
     buf_clear(&w->room.data);
     watch_poll_put(&w->room.data, &(struct watch_poll){.after = s->position,
                                                        .filter = buf_bytes(&s->filter),
-                                                       .batches = batching_is_on(&s->batching),
-                                                       .closes = true});
+                                                       .batches = batching_is_on(&s->batching)});
     w->room.request = (struct kv_request){.op = KV_WATCH_POLL,
                                           .shard = s->shard,
                                           .flags = KV_MAY_WAIT,

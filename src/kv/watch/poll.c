@@ -13,10 +13,8 @@ static_assert(PAGE_BYTES < PAGE_BYTES_MAX, "a page ends before it has to");
 static void record_reply(const struct kv_request *q, const struct watch_poll *p, struct watch_record *e,
                          struct buf *out)
 {
-    if ((e->op == WATCH_CLOSE && !p->closes) || !watch_record_confine(e, q->within) ||
-        !watch_filter_passes(p->filter, e))
+    if (!watch_record_confine(e, q->within) || !watch_filter_passes(p->filter, e))
         return;
-    e->unclosed &= p->closes;
     e->client = e->client == q->client ? e->client : 0;
     watch_record_put(out, e);
 }

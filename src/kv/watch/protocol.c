@@ -17,7 +17,7 @@ enum {
     RECORD_UNCLOSED = 16,
     RECORD_FLAGS_ALL = 31,
 };
-enum { POLL_BATCHES = 1, POLL_CLOSES = 2 };
+enum { POLL_BATCHES = 1, POLL_CLOSES = 2 /* Always set: a node of the previous release needs it. */ };
 enum { PAGE_LOST = 1, PAGE_RENEW = 2, PAGE_PROMPT = 4, PAGE_FLAGS_ALL = 7 };
 
 #define FILTER_BYTES_MIN 32u
@@ -260,7 +260,7 @@ bool watch_filter_passes(struct bytes filter, const struct watch_record *e)
 void watch_poll_put(struct buf *out, const struct watch_poll *p)
 {
     buf_put_le64(out, p->after);
-    buf_put_u8(out, (p->batches ? POLL_BATCHES : 0) | (p->closes ? POLL_CLOSES : 0));
+    buf_put_u8(out, (p->batches ? POLL_BATCHES : 0) | POLL_CLOSES);
     buf_put(out, p->filter);
 }
 
@@ -270,7 +270,6 @@ bool watch_poll_parse(struct bytes in, struct watch_poll *ret_p)
     ret_p->after = read_le64(&r);
     uint8_t flags = read_u8(&r);
     ret_p->batches = flags & POLL_BATCHES;
-    ret_p->closes = flags & POLL_CLOSES;
     ret_p->filter = r.rest;
     return r.ok && r.rest.len <= WATCH_FILTER_BYTES_MAX;
 }

@@ -16,7 +16,7 @@
  * is the same as a read.
  *
  * A write counts as the close of its file, too, unless it has KV_UNCLOSED (FORMAT_RECOVERY). Then a later write without
- * that flag, or a KV_CLOSED, reports the close. A poll without `closes` gets the events as older releases know them. */
+ * that flag, or a KV_CLOSED, reports the close. */
 #ifndef RGKV_KV_WATCH_PROTOCOL_H
 #define RGKV_KV_WATCH_PROTOCOL_H
 
@@ -86,7 +86,6 @@ struct watch_poll {
     uint64_t after;
     struct bytes filter;
     bool batches; /* The leader collects events for WATCH_BATCH_US before it replies. */
-    bool closes;  /* The client understands WATCH_CLOSE and `unclosed`. A node of an older format would misread it. */
 };
 void watch_poll_put(struct buf *out, const struct watch_poll *p);
 MUST_USE bool watch_poll_parse(struct bytes in, struct watch_poll *ret_p);

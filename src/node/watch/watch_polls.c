@@ -21,7 +21,7 @@ struct held_poll {
     uint64_t after; /* It advances over the events that do not pass the filter. */
     uint64_t asked; /* The first value of `after`. */
     uint64_t arrived_us;
-    bool batches, closes;
+    bool batches;
     uint64_t client, within;
     struct prefetch_wait prefetch;
     struct buf filter;
@@ -100,7 +100,6 @@ void watch_polls_hold(struct node *n, struct replica *r, uint64_t conn, uint64_t
     h->after = h->asked = p.after;
     h->arrived_us = n->now_us;
     h->batches = p.batches;
-    h->closes = p.closes;
     h->client = q->client;
     h->within = q->within;
     buf_put(&h->filter, p.filter);
@@ -160,7 +159,7 @@ static enum rgkv_err read_page(struct node *n, struct replica *r, struct held_po
 {
     struct buf *data = &r->watch_polls.request_data;
     buf_clear(data);
-    watch_poll_put(data, &(struct watch_poll){h->after, buf_bytes(&h->filter), .closes = h->closes});
+    watch_poll_put(data, &(struct watch_poll){h->after, buf_bytes(&h->filter)});
     const struct kv_request q = {
         .op = KV_WATCH_POLL, .shard = h->shard, .client = h->client, .within = h->within, .data = buf_bytes(data)};
     return prefetch_read(n, r, read_events, &q, &h->prefetch, ret_reply);

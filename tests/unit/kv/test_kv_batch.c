@@ -373,7 +373,7 @@ static void watchers_get_an_event_for_each_change(void **state)
     struct watch_record e;
     uint64_t ino = new_ino(o);
     assert_int_equal(on(o->rig, KV_WATCH, "v"), RGKV_OK);
-    watch_poll_put(&poll, &(struct watch_poll){.after = o->rig->last.reply.attr.version, .closes = true});
+    watch_poll_put(&poll, &(struct watch_poll){.after = o->rig->last.reply.attr.version});
     const struct change close = {.kind = CHANGE_CLOSE, .ino = ino};
     assert_int_equal(SEND(o, named(CHANGE_CREATE, o->dir, "f", ino), written(ino, 0, some(1)), close,
                           holding(named(CHANGE_UNLINK, o->dir, "f", ino)), written(ino, 0, some(1)), close),

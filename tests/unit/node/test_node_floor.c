@@ -14,6 +14,7 @@ static struct outside node;
 static struct {
     enum rgkv_err err; /* Of the last reply to request(). */
     uint64_t id;
+    bool reports_leader;  /* In the last report. */
     uint32_t view_format; /* Of the last view that the node has given out. */
     /* The commands that the node has sent to member 2, by their index. A kind of 0 stands for none. */
     struct logged {
@@ -69,6 +70,8 @@ static void watch(struct outside *w, uint64_t conn, const struct msg *m)
         seen.err = error_of(m);
     if (m->kind == MSG_VIEW && m->view.changed)
         seen.view_format = m->view.view.format;
+    if (m->kind == MSG_POLL && m->poll.report.n_replicas)
+        seen.reports_leader = m->poll.report.replicas[0].leader;
     if (m->kind != MSG_RAFT)
         return;
     ARRAY_FOR_EACH(const struct raft_entry, e, m->raft.message.entries, m->raft.message.n_entries)
@@ -207,6 +210,17 @@ static struct msg kv_msg(struct kv_request q)
     q.shard = shard();
     q.key = KEY;
     return (struct msg){.kind = MSG_KV_REQUEST, .kv_request = {.gid = 3, .request = q}};
+}
+
+/* Otherwise the controller would learn of a new group's leader only with the next periodic report, a second later. */
+static void a_leader_reports_itself_as_soon_as_it_has_the_floor(void **state)
+{
+    take_view(FORMAT_FLOOR);
+    node.n->poll.deadline_us = UINT64_MAX;
+    other_lags();
+    assert_false(seen.reports_leader);
+    other_has(last_index());
+    assert_true(seen.reports_leader || node.n->report_due);
 }
 
 static void a_read_is_served_only_at_the_floor(void **state)
@@ -428,6 +442,7 @@ static void a_newer_manifest_keeps_its_format(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        OLD_LEADER_TEST(a_leader_reports_itself_as_soon_as_it_has_the_floor),
         OLD_LEADER_TEST(a_read_is_served_only_at_the_floor),
         OLD_LEADER_TEST(a_change_is_served_only_at_the_floor),
         OLD_LEADER_TEST(a_local_read_is_served_only_at_the_floor),
