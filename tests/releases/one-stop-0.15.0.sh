@@ -1,14 +1,15 @@
 #!/bin/bash
 # A cluster of 0.15.0 is upgraded with one stop: the installer, the packages and the bundle first refuse whatever may
-# hold unsent writes, the installer asks, and a dead machine follows later. RGKVFS_FULL=1 adds the other parts:
+# hold unsent writes, the installer asks, and a dead machine blocks nothing. RGKVFS_FULL=1 lets that machine return, and
+# adds the other parts:
 #
-#     one-stop-0.15.0.sh [PART]      dead_machine, by_hand, lost_quorum, old_format, rolling or interruptions
+#     one-stop-0.15.0.sh [PART]      dead_machine, by_hand, forgotten, lost_quorum, old_format, rolling or interruptions
 #
 # `make check-upgrades` builds the old releases and runs this. RGKVFS_OLD names another directory with the build of
 # 0.15.0. The parts old_format and rolling also need the build of 0.16.0.
 set -euo pipefail
 if [ $# = 0 ] && [ -n "${RGKVFS_FULL:-}" ]; then
-    for part in dead_machine by_hand lost_quorum old_format rolling interruptions; do
+    for part in dead_machine by_hand forgotten lost_quorum old_format rolling interruptions; do
         echo "==== $part"
         "$0" $part
     done
@@ -118,6 +119,7 @@ dead_machine() {
     step "so has the client" eval 'has_version 4 rgkvfs@mnt-kv && reads_greeting 4'
     step "fstab is mounted as at a boot" on 1 test -e /srv/fstab/greeting -a ! -e /srv/rarely
     step "it says what to do about kv3" said "10.0.0.3:7400 is unreachable, and was not upgraded"
+    [ -n "${RGKVFS_FULL:-}" ] || return 0
 
     before=$(nodes_of 1 2)
     step "kv3 returns with its old release" eval 'power_on_with_sshd 3 && stop_mounts 3'
@@ -144,6 +146,26 @@ by_hand() {
     for i in 1 2 3; do step "kv$i is not raised yet" eval "! is_raised $i"; done
     step "the nodes start" on_each "1 2 3" systemctl start rgkvd
     step "and the mounts" on_each "1 2 3" systemctl start rgkvfs@mnt-kv
+    for i in 1 2 3; do step "kv$i is upgraded" is_upgraded $i; done
+}
+
+start_kv3_during_stop() {
+    wait_until 600 test -e "$root/var/lib/rgkvfs-install/one_stop" && on 3 systemctl start rgkvd
+}
+forgotten() {
+    local i
+    start
+    step "the mounts are stopped" stop_mounts 1 2 3 4
+    on_each "1 2" systemctl stop rgkvd
+    step "only the node of kv3 runs, and the installer notices it" \
+        eval 'is_refused --yes kv2 && said "the node at 10.0.0.3:7400 runs"'
+    on 3 systemctl stop rgkvd
+    step "kv2 is purged" quietly on 2 dpkg --purge rgkvd rgkvfs
+    start_kv3_during_stop &
+    step "kv3 starts during the stop, and is noticed" \
+        eval 'ends_with 1 --yes --cluster /mnt/kv kv2 && said "the node at 10.0.0.3:7400 runs" && said "stay stopped"'
+    step "no node is raised" eval '! is_raised 1 && ! is_raised 2'
+    step "with its name the command finishes" installs --yes --cluster /mnt/kv kv2 kv3
     for i in 1 2 3; do step "kv$i is upgraded" is_upgraded $i; done
 }
 
@@ -246,6 +268,6 @@ interruptions() {
 
 part=${1:-dead_machine}
 case $part in
-dead_machine | by_hand | lost_quorum | old_format | rolling | interruptions) "$part" ;;
+dead_machine | by_hand | forgotten | lost_quorum | old_format | rolling | interruptions) "$part" ;;
 *) echo "there is no part $part" && exit 2 ;;
 esac
