@@ -84,8 +84,8 @@ remove_obstacles() {
 }
 names_local_obstacles() {
     is_old_mount "the mount /mnt/kv" && is_old_mount "the mount /run/rgkvfs-volumes/claim" &&
-        said "the FlexVolume claim is in use" && said "and delete $driver" && said "$drop_in has the option --upgraded" &&
-        said "/etc/cron.d/mine runs"
+        said "the FlexVolume claim is in use" && said "and delete $driver" &&
+        said "$drop_in has the option --upgraded" && said "/etc/cron.d/mine runs"
 }
 
 dead_machine() {
