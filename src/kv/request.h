@@ -53,7 +53,7 @@ enum kv_flag {
     /* GET: the reply has no bytes of the file, but le64 from, to: its first run of data from `offset` on. Both are the
      * size if only a hole follows. */
     KV_EXTENT = 1 << 27,
-    KV_KNOWS_VOLUMES = 1 << 28, /* A change may be OWNED (FORMAT_VOLUMES). Without it, that is NOT_PERMITTED. */
+    KV_KNOWS_VOLUMES = 1 << 28, /* Every change has it since FORMAT_VOLUMES. A mount may then create its volume. */
     /* With kv_by_number: the file may also be removed or nameless (pin/protocol.h; FORMAT_LARGE). A change pins it, and
      * has the errors of KV_PIN. KV_LOCK does not. */
     KV_NAMELESS = 1 << 29,

@@ -26,11 +26,10 @@ void raft_position_put(const struct raft *r, struct raft_peer *to, struct raft_m
     heartbeat->position.next = p->position.known ? p->position.index + 1 : 0;
 }
 
-/* Leaders of older releases send zeros. All members then count as up to date, or a sound group would keep its log. */
 void raft_position_take(struct raft *r, const struct raft_message *heartbeat)
 {
     ARRAY_FOR_EACH(struct raft_peer, p, r->peers, r->n_peers) {
-        if (heartbeat->position.member == 0 || MUTANT(positions_unshared))
+        if (MUTANT(positions_unshared))
             p->position = (struct raft_position){r->hard.commit, false};
         else if (heartbeat->position.member == name_of(p) && heartbeat->position.next)
             p->position = (struct raft_position){heartbeat->position.next - 1, true};

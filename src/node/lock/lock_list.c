@@ -89,7 +89,7 @@ static void list_reports(struct page *p, const struct lock_session *s, const str
         put_entry(p, s, (struct lock_entry){.kind = LOCK_ENTRY_OMITTED, .n_omitted = report->n_omitted});
 }
 
-/* Older mounts cannot read LOCK_MAPPING, and no program has locked it. */
+/* LOCK_MAPPING is not listed, because no program has locked it. */
 static unsigned count_listed(const struct range_set *holdings) { return holdings->n - range_set_has_mapping(holdings); }
 
 static struct lock_range span_of(const struct range_set *holdings)

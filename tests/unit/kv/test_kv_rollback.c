@@ -184,8 +184,6 @@ static void a_mark_refuses_changes_without_an_owner(void **state)
         struct kv_request q = by(changes[i].op, changes[i].key);
         q.key2 = changes[i].key2 ? bytes_str(changes[i].key2) : BYTES_EMPTY;
         assert_int_equal(rig_do(r, q), RGKV_OWNED);
-        q.flags = 0; /* A mount of 0.4.1 */
-        assert_int_equal(rig_do(r, q), RGKV_NOT_PERMITTED);
     }
     struct kv_request by_number = by(KV_SETATTR, "w/f");
     by_number.flags |= KV_IF_INO;
@@ -202,7 +200,7 @@ static void a_mark_refuses_transactions_and_arrivals_but_follows_a_redirect(void
     struct script s = {0};
     add(&s, TXN_PUT, path(B, "f"), "new");
     add(&s, TXN_PUT, path(A, "f"), "new");
-    assert_result(r, &s, RGKV_NOT_PERMITTED, 2);
+    assert_result(r, &s, RGKV_OWNED, 2);
     assert_int_equal(renamed(r, path(B, "f"), path(A, "f"), KV_KNOWS_VOLUMES), RGKV_OWNED);
     assert_int_equal(renamed(r, A, C, 0), RGKV_OK);
     assert_marked(r, C);
@@ -268,7 +266,7 @@ static void a_volume_with_a_mark_can_be_limited_removed_and_deleted(void **state
     assert_int_equal(rename_to(r, KV_RENAME, "x", REMOVED_PREFIX "x", 0), RGKV_OK);
     assert_int_equal(unfinished(r).n, 0);
     assert_marked(r, REMOVED_PREFIX "x");
-    assert_int_equal(put(r, REMOVED_PREFIX "x/f", "new"), RGKV_NOT_PERMITTED);
+    assert_int_equal(put(r, REMOVED_PREFIX "x/f", "new"), RGKV_OWNED);
     assert_int_equal(on(r, KV_DELETE, REMOVED_PREFIX "x/f"), RGKV_OK);
     assert_int_equal(on(r, KV_RMDIR, REMOVED_PREFIX "x"), RGKV_OK);
     assert_int_equal(rows_of_kind(r, ROW_USAGE), rows);

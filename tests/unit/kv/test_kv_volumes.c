@@ -211,17 +211,15 @@ static void a_number_counts_where_its_file_is_and_not_where_its_key_leads(void *
     assert_value(r, "v/f", "old");
 }
 
-static void an_old_mount_gets_errors_that_it_knows(void **state)
+static void a_repeated_change_and_a_lock_are_refused_as_owned(void **state)
 {
     struct rig *r = *state;
     struct mount *m = mount_new(r, LOCKER, "v/f");
     assert_int_equal(take(r, OWNER, "v"), RGKV_OK);
-    assert_int_equal(put(r, "v/f", "new"), RGKV_NOT_PERMITTED);
+    assert_int_equal(put(r, "v/f", "new"), RGKV_OWNED);
     r->seq--;
-    assert_int_equal(put(r, "v/f", "new"), RGKV_NOT_PERMITTED);
+    assert_int_equal(put(r, "v/f", "new"), RGKV_OWNED);
     assert_true(r->last.duplicate);
-    assert_int_equal(try_want(m, shared(0, 0), 0), RGKV_NO_LOCKS);
-    m->flags = KV_KNOWS_VOLUMES;
     assert_int_equal(try_want(m, shared(0, 0), 0), RGKV_OWNED);
     mount_free(m);
 }
@@ -432,7 +430,7 @@ static void a_rename_from_another_shard_is_refused(void **state)
     struct rig *r = *state;
     assert_int_equal(take(r, OWNER, A), RGKV_OK);
     assert_int_equal(renamed(r, path(B, "f"), path(A, "f"), KV_KNOWS_VOLUMES), RGKV_OWNED);
-    assert_int_equal(renamed(r, path(B, "f"), path(A, "g"), 0), RGKV_NOT_PERMITTED);
+    assert_int_equal(renamed(r, path(B, "f"), path(A, "g"), KV_KNOWS_VOLUMES), RGKV_OWNED);
     assert_int_equal(renamed(r, B, A, KV_KNOWS_VOLUMES), RGKV_OWNED);
     assert_int_equal(renamed(r, A, C, KV_KNOWS_VOLUMES), RGKV_OWNED);
     assert_holds(r, path(A, "f"), "old");
@@ -480,7 +478,7 @@ static void a_transaction_can_read_a_volume_but_not_change_it(void **state)
     assert_int_equal(take(r, OWNER, A), RGKV_OK);
     add(&s, TXN_PUT, path(B, "f"), "new");
     add(&s, TXN_PUT, path(A, "f"), "new");
-    assert_result(r, &s, RGKV_NOT_PERMITTED, 2);
+    assert_result(r, &s, RGKV_OWNED, 2);
     assert_holds(r, path(B, "f"), "other");
     add(&s, TXN_PUT, path(B, "f"), "new");
     add(&s, TXN_IF_EXISTS, path(A, "f"), "");
@@ -607,7 +605,7 @@ int main(void)
         ONE(every_foreign_change_is_refused_and_every_read_works),
         ONE(the_volume_itself_keeps_its_name),
         ONE(a_number_counts_where_its_file_is_and_not_where_its_key_leads),
-        ONE(an_old_mount_gets_errors_that_it_knows),
+        ONE(a_repeated_change_and_a_lock_are_refused_as_owned),
         ONE(an_operator_can_change_the_limit_of_an_owned_volume),
         ONE(a_file_expires_only_after_the_release_and_costs_no_entries_until_then),
         ONE(a_take_recalls_an_idle_claim),

@@ -60,14 +60,6 @@ TEST(a_voter_before_the_log_does_not_hide_another_one)
     raft_free(o.r);
 }
 
-TEST(a_follower_of_an_older_release_keeps_nothing)
-{
-    struct one o = restarted(3, 0);
-    one_heartbeat(&o, 2, 1, 6, 1);
-    assert_int_equal(raft_lowest_position(o.r, 2, NONE), 6);
-    raft_free(o.r);
-}
-
 TEST(a_new_leader_passes_on_what_it_heard)
 {
     struct one o = restarted(3, 0);
@@ -114,7 +106,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_restarted_member_keeps_all_until_it_hears_the_positions),
         cmocka_unit_test(a_voter_before_the_log_does_not_hide_another_one),
-        cmocka_unit_test(a_follower_of_an_older_release_keeps_nothing),
         cmocka_unit_test(a_new_leader_passes_on_what_it_heard),
         cmocka_unit_test(a_leader_reports_no_guess_and_no_uncommitted_entry),
         cmocka_unit_test(a_peer_that_forgot_its_commit_index_gets_the_kept_log),
