@@ -37,7 +37,7 @@ maintainer_script() {
         "$source/.package/$1.$2"
 }
 
-# Prints preinst, with the floor and the installer's checks for the line that reads them.
+# Prints preinst, and replaces its line ". floor.sh" with the floor's variables and the installer's checks.
 preinst_script() {
     sed '/^\. floor\.sh$/,$d' "$source/.package/preinst"
     sh "$source/fuse/install/print-floor.sh" "$source"

@@ -1,7 +1,7 @@
 /* A restore makes new directories with new inode numbers. So a restored top-level directory stores its *origins*: the
  * directories that it is a copy of, the newest first. A volume's record may name any of them (catalog/registry.c).
  *
- * Each origin is printed with ORIGIN_FORMAT. Mounts do not list the attribute. Those of 0.16.0 do. */
+ * Each origin is printed with ORIGIN_FORMAT. listxattr(2) omits the attribute, except on mounts of 0.16.0. */
 #ifndef RGKV_FUSE_HOST_ORIGIN_H
 #define RGKV_FUSE_HOST_ORIGIN_H
 

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Upgrades the nodes whose data is below the floor (src/base/format.h), with one stop of them all:
+# Upgrades the nodes whose data is below the floor (src/base/format.h), by stopping all of them together:
 #
 #     consent ──▶ copy the files ──▶ stop all nodes ──▶ agree and install on each ──▶ start all nodes ──▶ finish
 #
@@ -9,7 +9,8 @@
 is_in_one_stop() { has "$1" below_floor || has "$1" one_stop; }
 lacks_consent() { has "$1" below_floor && ! has "$1" one_stop; }
 
-# False for a machine that returns to a cluster which was upgraded without it.
+# True if the machine's upgrade makes the files unavailable. False for a machine that returns to a cluster which was
+# upgraded without it.
 takes_cluster_down() {
     has "$1" below_floor && ! facts "$1" peer | cut -d ' ' -f 1 | grep -qxF "$(current_peers)"
 }
@@ -36,7 +37,7 @@ user_agrees() {
     case $answer in [yY] | [yY][eE][sS]) ;; *) false ;; esac
 }
 
-# The checks run once more, because the build and the question may have taken long.
+# Asks the user to agree to the stop. Then repeats the checks, because the build and the question may have taken long.
 get_consent() {
     local machine
     [ -n "$(those lacks_consent)" ] || return 0
@@ -54,7 +55,7 @@ give_up_one_stop() {
     stop_at "$1"
 }
 
-# A machine that was down during the checks may have returned since.
+# Gives up if an old node runs on a machine that was not named. That machine may have been down during the checks.
 check_before_start() {
     local machine
     for machine in $(those_with below_floor); do check_unnamed_nodes "$machine"; done
@@ -63,7 +64,7 @@ check_before_start() {
     give_up_one_stop "$(those_with refusal | first)"
 }
 
-# Prints what the checks have learned from the running cluster, as lines for the marker.
+# Prints what the checks have learned from the running cluster, as lines for the marker `one_stop`.
 findings() {
     local machine
     for machine in $(those_with below_floor); do grep -E '^(peer|caller) ' "$work/$machine.facts"; done |
@@ -103,7 +104,7 @@ explain_missing_quorum() {
         "man/rgkv-recovery.7.md. Then run the same command again, which starts and upgrades the mounts."
 }
 
-# Mounts can be started and upgraded only once their cluster serves.
+# Waits until the cluster serves files, and then starts and upgrades the mounts, which is not possible earlier.
 finish_one_stop() {
     local machine
     for machine in $(those is_in_one_stop); do

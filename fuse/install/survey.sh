@@ -5,7 +5,7 @@
 # set_once MACHINE NAME WORD…: like set_fact, unless another machine of the cluster has said the same.
 set_once() { any_has "$2" "$(shift 2 && printf %s "$*")" || set_fact "$@"; }
 
-# is_named_ip IP
+# is_named_ip IP: true if IP is a loopback address, or belongs to this machine or a named one.
 is_named_ip() { case $1 in 127.* | ::1) ;; *) any_has own_ip "$1" ;; esac; }
 
 # Prints the addresses of the nodes that work together with a named node at or above the floor, and so have its format.
@@ -15,7 +15,8 @@ current_peers() {
 }
 is_current_ip() { current_peers | while read -r address; do ip_of "$address"; done | grep -qxF "$1"; }
 
-# A named machine has reported its own mounts by their paths. The list also has the mount that has read the list.
+# Refuses for each old mount in the cluster's list, or warns if that mount is unreachable. Mounts on named machines are
+# skipped: those machines report their own by path, and the list also contains the mount that was used to read it.
 check_listed_mounts() {
     local ip host release state directory mount
     facts "$1" old_mount | while read -r ip host release state directory; do
@@ -33,7 +34,7 @@ check_listed_mounts() {
     done
 }
 
-# Without a complete list of mounts, each connected machine may have an old one.
+# If the list of mounts is incomplete, refuses for each connected machine that is not named: it may have an old mount.
 check_callers() {
     local ip
     ! has "$1" lists_mounts || return 0

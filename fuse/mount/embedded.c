@@ -153,8 +153,9 @@ _Noreturn static void run_child(const struct embedded *e, const char *program, c
     _exit(127);
 }
 
-/* Lets the node raise an old store to the floor (base/format.h). A cluster needs the user's agreement for that, but a
- * private store has no other nodes. A new store has no such directory yet, and the node reports any other failure. */
+/* Creates the file that lets the node raise an old store to the floor (base/format.h). A cluster needs the user's
+ * agreement for that, but a private store has no other nodes. Errors are ignored: a new store has no `node_dir` yet,
+ * and the node reports any other failure. */
 static void agree_to_upgrade(const char *node_dir)
 {
     char path[PATH_BYTES + 32];

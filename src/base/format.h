@@ -2,7 +2,8 @@
  *
  * A cluster has a format, a number that only grows. The format decides what the nodes log, store and send.
  *
- * THE WINDOW. A release works together with the previous release only. That release's format is FORMAT_FLOOR.
+ * THE WINDOW. A release works together with the previous release only. That release's newest format is the
+ * *floor*, FORMAT_FLOOR.
  *
  * At and above the floor, a cluster is upgraded node by node:
  *
@@ -11,8 +12,8 @@
  *             ──▶ each node writes it into its manifest, so that an older release refuses the data directory
  *             ──▶ the leader of each group logs it in its group (KV_FORMAT): kv_format()
  *
- * Until the controller has logged it, every node can go back to the previous release. `status` names the nodes that
- * delay the switch.
+ * Until the controller has logged the new format, every node can go back to the previous release. `status` names the
+ * nodes that delay the switch.
  *
  * Below the floor, a replica only replays and replicates its log, by the rules of each entry's own format. Every log
  * begins in FORMAT_FIRST, so new clusters and new groups take the same steps as the data of an old release (P153):
@@ -20,10 +21,11 @@
  *     a node raises its manifest to the floor when it starts; in a cluster, the user must agree (rgkvd/datadir.h)
  *         ──▶ a leader logs the floor, and serves nobody until that entry is applied (node/core/floor.h)
  *
- * Programs of earlier releases are refused at their HELLO (net/handshake.c). Therefore no manifest in use, no view, and
- * no replica that serves has a format below the floor. Only the state machines, the rows, the store and the manifest's
- * reader may name the older formats, and tests/source/check-floor.sh enforces that. Old *rows* outlive their format,
- * so code that tests a row, or a field that old rows lack, must stay.
+ * Programs that are older than the previous release are refused at their HELLO (net/handshake.c). Therefore no manifest
+ * in use, no view, and no replica that serves has a format below the floor. Only the state machines, the rows, the
+ * store and the manifest's reader may name the formats at or below the floor, and tests/source/check-floor.sh enforces
+ * that. *Rows* that were written in an old format remain after the format is raised, so keep the code that recognises
+ * such a row, or a field that such rows lack.
  *
  * How to add a format:
  *   1. Append a line to FORMATS, with the coming release and a few words for `status`, and raise the version
@@ -42,7 +44,7 @@
  * How to raise the floor, after a release:
  *   1. Record the archives of that release (tests/README.md).
  *   2. Set FORMAT_FLOOR to that release's last format.
- *   3. Run tests/source/check-floor.sh. Delete each condition that it names, and the code that served the older side.
+ *   3. Run tests/source/check-floor.sh. Delete each condition that it names, and the branch for the older formats.
  *   4. Replace the scripts of tests/releases with those for the new previous release. */
 #ifndef RGKV_BASE_FORMAT_H
 #define RGKV_BASE_FORMAT_H
@@ -102,7 +104,7 @@ enum format {
     FORMAT_FLOOR = FORMAT_LOCAL_FILES, /* the format of the previous release */
 };
 
-/* The first release that has a format, as a string. Messages name no other versions. */
+/* The first release that has `format`, as a string. Messages name only releases that FORMATS lists. */
 #define FORMAT_RELEASE(format) ((const char *const[]){FORMATS(FORMAT_RELEASE_ENTRY)}[format])
 #define FORMAT_RELEASE_ENTRY(name, release, what) [FORMAT_##name] = (release),
 /* The previous release, which is the oldest one whose programs work with ours. */

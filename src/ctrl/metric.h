@@ -20,7 +20,7 @@ enum ctrl_metric_label {
     CTRL_LABEL_NODE,               /* the id of another node */
 };
 
-/* The numbers that are missing here are taken, up to 75 (wire/disguised_report.c).
+/* Do not reuse the numbers up to 75 that are missing here: they are reserved (wire/disguised_report.c).
  *    number, id           type     of a     name, help */
 #define CTRL_METRICS(X)                                                                                                            \
     X( 1, REQUESTS,        counter, OP,      "rgkv_node_requests_total", "Requests for keys, by operation.")                            \

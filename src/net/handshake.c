@@ -13,7 +13,8 @@
  * A set with a local socket (local.h) believes the user only there. Its refusal of a HELLO over TCP names that socket,
  * and a peer on the same machine moves to it.
  *
- * A HELLO of a release before FLOOR_RELEASE makes an accepted connection rejected, and closes one of our own (P153).
+ * A peer whose HELLO names a release before FLOOR_RELEASE is refused (P153). If the peer has connected to us, each of
+ * its requests gets a refusal. If we have connected to the peer, we close the connection.
  *
  * A handshake costs a third of a millisecond. So peers may begin only CONN_HANDSHAKES_MAX in each turn of the loop, and
  * the others wait for the next turn. A handshake that has begun never waits, and neither does an outgoing one. */
@@ -485,7 +486,8 @@ static bool admits_clear_hello(struct conn *c, const struct msg_hello *hello)
     return false;
 }
 
-/* True for the HELLO of a program that is too old to work with. The HELLO of a refusal has no release. */
+/* True for the HELLO of a program that is too old to work with. On an outgoing connection, a HELLO without a node id is
+ * exempt, because it belongs to a refusal and names no release. */
 static bool is_below_floor(const struct conn *c, const struct msg *m)
 {
     return m->kind == MSG_HELLO && (!c->own || m->hello.node) && strverscmp(m->hello.version, FLOOR_RELEASE) < 0;

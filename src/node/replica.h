@@ -207,7 +207,8 @@ static inline bool replica_has_files(const struct replica *r) /* False once thei
 }
 bool replica_is_leader(const struct replica *r);
 uint32_t replica_format(const struct replica *r); /* By the applied state. FORMAT_NONE while the machine is closed. */
-/* False below the floor (node/core/floor.h). The next two are then false too, and replica_propose() refuses. */
+/* True if the replica's format has reached the floor (node/core/floor.h). Until then, replica_leads() and
+ * replica_serves() are false, and replica_propose() refuses. */
 bool replica_has_floor(const struct replica *r);
 bool replica_leads(const struct node *n, const struct replica *r);  /* It leads, and has heard from a quorum lately. */
 bool replica_serves(const struct node *n, const struct replica *r); /* It leads, and is not handing over to stop. */

@@ -22,8 +22,8 @@
  * (no parent), IO, NO_SPACE; always with a sentence. */
 MUST_USE enum rgkv_err datadir_open(struct vfs *v, const char *dir, struct manifest *ret_m, struct buf *why);
 /* Raises the format of `m` to the floor (base/format.h). Once that manifest is saved, the cluster's old release refuses
- * the directory, so the user must have agreed by creating the file `upgrade-agreed`. Otherwise CONFLICT, with a sentence.
- * The server deletes the file when it has saved the manifest. */
+ * the directory, so the user must have agreed by creating the file `upgrade-agreed`. Returns CONFLICT, with a sentence,
+ * if that file is needed and missing. The server deletes the file when it has saved the manifest. */
 MUST_USE enum rgkv_err datadir_raise_format(const char *dir, struct manifest *m, struct buf *why);
 /* Creates the file `cloned` durably. A failure has a sentence. */
 MUST_USE enum rgkv_err datadir_mark_cloned(struct vfs *v, const char *dir, struct buf *why);

@@ -30,7 +30,7 @@ static enum rgkv_err write_manifest(void *arg)
     return small_file_write(s->vfs, path, buf_bytes(&s->manifest), &s->save_why);
 }
 
-/* The user's agreement has been used once the manifest is durable. It must not count for a later release's floor. */
+/* Deletes the file `upgrade-agreed` once the manifest is durable, so that it cannot authorise a later upgrade. */
 static void forget_agreement(const struct server *s)
 {
     char path[VFS_PATH_BYTES];

@@ -66,7 +66,7 @@ static void take_attr(struct body_in *in, struct kv_attr *a)
     a->ctime_ns = (int64_t)take_number(in);
 }
 
-#define IS_UNWATCHED 2u /* Beside `more`. */
+#define IS_UNWATCHED 2u /* A flag in the same word as `more`. */
 
 static void kv_reply_encode(const struct msg *m, struct body_out *o)
 {

@@ -1,4 +1,4 @@
-/* POLL: a node's report goes up, and asks for the newest view (codec_view.c).
+/* POLL: asks the controller for the newest view (codec_view.c). A node's poll also carries its report.
  *
  * Replicas have shards and members, so the report is flattened: a replica's row says how many of the inner tables' rows
  * are its own, in order. The shapes of the tables are fixed, so the remaining numbers are in the bulk, as le64:
@@ -15,8 +15,8 @@ enum { TABLE_REPLICAS, TABLE_REPORT_SHARDS, TABLE_REPORT_MEMBERS, TABLE_METRICS 
 enum { REPLICA_CONFIGURED = 1, REPLICA_LOST = 2, REPLICA_HAS_SIZES = 4, REPLICA_HAS_LINEAGES = 8 };
 #define REPLICA_FLAGS_ALL 15u
 enum { POLL_DELTA = 1, POLL_FIELDS = 2, POLL_FLAGS_ALL = 3 };
-#define REPLICA_FACTS 8u /* The numbers that put_replica_facts() and put_node_facts() begin with. */
-#define NODE_FACTS 8u
+#define REPLICA_FACTS 8u /* The number of fixed le64 values that put_replica_facts() writes first. */
+#define NODE_FACTS 8u    /* The same for put_node_facts(). */
 static const struct ctrl_report no_report;
 
 static const struct ctrl_report *report_of(const struct msg *m)
@@ -24,8 +24,9 @@ static const struct ctrl_report *report_of(const struct msg *m)
     return m->poll.has_report ? &m->poll.report : &no_report;
 }
 
-/* A replica's shards travel all or not at all: a shard that is left out would be believed gone. One whose shards do
- * not fit any more is told as a follower, whose shards nobody asks about. */
+/* Returns true, and reduces `*left`, if all of the replica's shards fit into the report. They are sent all or not at
+ * all, because the controller would consider an omitted shard gone. A replica whose shards do not fit is reported as a
+ * follower, because the controller ignores the shards of followers. */
 static bool shards_fit(const struct ctrl_report_replica *r, unsigned *left)
 {
     if (r->n_shards > *left)
@@ -208,7 +209,7 @@ static void take_lineage(struct body_in *in, struct shard_lineage *l)
     l->parent_epoch = take_le64(in);
 }
 
-/* The rows of shards that no replica took yet bound its number before any memory is taken. */
+/* Decodes one replica. Its number of shards is checked against the remaining rows before any memory is allocated. */
 static void take_report_replica(struct body_in *in, struct ctrl_report_replica *r)
 {
     const uint64_t *row = take_row(in, TABLE_REPLICAS);

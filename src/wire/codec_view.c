@@ -2,7 +2,8 @@
  *
  * Groups have members, so the view is flattened: a group's row says how many of the member rows are its own, in order.
  * With `fields`, the flags of members and groups have more bits, and the bulk has the id of each group's recovery
- * before the addresses of its members. It ends with the view's own facts (put_view_facts). All of these are le64. */
+ * before the addresses of its members. The bulk ends with the view's own facts (put_view_facts). The ids and the facts
+ * are le64. */
 #include "wire/codec.h"
 #include "wire/disguises.h"
 #include "wire/fields.h"
@@ -13,7 +14,7 @@ enum { GROUP_IN_CONFIG = 1, GROUP_FOUNDED = 2, GROUP_RECOVERS = 4 };
 enum { /* The lowest three bits are 2 * state + founding. */
     MEMBER_NON_VOTER = 8, MEMBER_UNSOUND = 16, MEMBER_SHARES_MACHINE = 32, MEMBER_PACED = 64
 };
-#define VIEW_FACTS 6u /* The numbers of put_view_facts(). */
+#define VIEW_FACTS 6u /* The number of le64 values that put_view_facts() writes. */
 #define VIEW_BULK_BYTES_MAX ((VIEW_MEMBERS_MAX + 1) * ADDR_BYTES_MAX + (GROUPS_MAX + VIEW_FACTS) * sizeof(uint64_t))
 static const struct ctrl_view no_view;
 

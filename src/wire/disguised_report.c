@@ -154,7 +154,7 @@ static struct bytes take_name(const struct ctrl_report_metric *rows, unsigned n,
     return bytes_of(room, len);
 }
 
-/* Reads the directory that begins at the first of the `n` rows. False: no valid one begins there. */
+/* Reads the directory that begins at the first of the `n` rows. Returns false if no valid directory begins there. */
 static bool take_directory(const struct ctrl_report_metric *rows, unsigned n, struct ctrl_report_directory *ret_d)
 {
     if (rows->id == ROW_NEAR_LIMIT && rows->value)

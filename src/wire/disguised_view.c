@@ -3,7 +3,10 @@
  * Delete this file when the floor reaches FORMAT_FIELDS (disguises.h). */
 #include "wire/disguises.h"
 
-/* A recovery travels like the format below, as a tombstone for no node: the group, one of these marks, and the id. */
+/* A false tombstone has `node` 0, a *mark* in `incarnation` that says which fact it carries, and the fact's value in
+ * `member`. view_disguise() shows their order.
+ *
+ * A recovery is sent as the group, one of these two marks, and the recovery's id. */
 #define MARK_RECOVERY_RUNS 0x7265636f76657230ull
 #define MARK_RECOVERY_ENDED (MARK_RECOVERY_RUNS + 1)
 static_assert(GROUPS_MAX + 1 < VIEW_TOMBSTONES_MAX, "the recoveries of all groups leave room for tombstones");
@@ -16,7 +19,8 @@ static unsigned recoveries_sent(const struct ctrl_view *v)
     return n;
 }
 
-/* So do the non-voters of a group, after the recoveries: the group, this mark, and a bit for each of its members. */
+/* A flag of a group's members is sent as the group, the flag's mark, and a bit for each member. The non-voters follow
+ * the recoveries. */
 #define MARK_NON_VOTERS 0x6e6f6e766f746572ull
 #define MARK_UNSOUND 0x756e736f756e6420ull        /* The unsound members follow in the same way. */
 #define MARK_SHARES_MACHINE 0x73686172696e6720ull /* These come after the founding format. */
@@ -38,7 +42,7 @@ static struct ctrl_tombstone marked_at(const struct ctrl_view *v, uint64_t mark,
     return t;
 }
 
-/* The founding format follows them: no group, this mark, and the format. */
+/* The founding format follows the unsound members: no group, this mark, and the format. */
 #define MARK_FOUNDING 0x666f756e64696e67ull
 static bool founding_sent(const struct ctrl_view *v) { return v->founding_format != 0; }
 
@@ -55,7 +59,7 @@ static unsigned unsound_sent(const struct ctrl_view *v)
     return MIN(groups_marked(v, MARK_UNSOUND), VIEW_TOMBSTONES_MAX - recoveries_sent(v) - founding_sent(v));
 }
 
-/* A member whose mark has no room gets a vote, which is safe. */
+/* A non-voter whose mark does not fit into the view gets a vote, which is safe. */
 static unsigned non_voters_sent(const struct ctrl_view *v)
 {
     unsigned room = VIEW_TOMBSTONES_MAX - recoveries_sent(v) - founding_sent(v) - unsound_sent(v);
@@ -67,8 +71,8 @@ static unsigned older_marks_sent(const struct ctrl_view *v)
     return recoveries_sent(v) + non_voters_sent(v) + unsound_sent(v) + founding_sent(v);
 }
 
-/* Marks that do not fit into the view are left out. Both members of such a pair then vote for a moment, which loses no
- * data. */
+/* Marks that do not fit into the view are left out. Two members that share a machine then both vote for a moment,
+ * which loses no data. */
 static unsigned sharers_sent(const struct ctrl_view *v)
 {
     return MIN(groups_marked(v, MARK_SHARES_MACHINE), VIEW_TOMBSTONES_MAX - older_marks_sent(v));
@@ -104,8 +108,8 @@ static unsigned marks_sent(const struct ctrl_view *v)
     return marks_before_abandon(v) + abandon_sent(v) + balancing_sent(v);
 }
 
-/* The format comes before all marks, as the tombstone of member 0, which nobody is. The previous release omits it while
- * it founds a cluster. */
+/* The format precedes all marks, in the `incarnation` of a tombstone for member 0, which does not exist. The previous
+ * release omits that tombstone while it founds a cluster. */
 #define IMPLIED_FORMAT 1u
 static bool format_sent(const struct ctrl_view *v) { return v->format > IMPLIED_FORMAT; }
 static bool is_format(const struct ctrl_tombstone *t)

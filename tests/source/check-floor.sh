@@ -1,6 +1,6 @@
 #!/bin/sh
-# Only code that reads old data may name a format at or below the floor (src/base/format.h), also in a comment. All other
-# code runs only at or above the floor, so such a name there belongs to a condition that is always true.
+# Only code that reads old data may name a format at or below the floor (src/base/format.h). Comments count, too. All
+# other code runs only at or above the floor, so a test for such a format there would always have the same result.
 set -eu
 cd "${top_srcdir:-.}"
 

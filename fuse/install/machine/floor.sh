@@ -18,7 +18,8 @@ node_setting_files() {
 # words_in FILE: prints each word outside the comments in a line of its own.
 words_in() { sed '/^ *[#;]/d' "$1" | tr -s "=\"' \t\r" '\n'; }
 
-# is_below_floor DIRECTORY. The manifest's format is the second byte after its magic (src/wire/manifest.c).
+# is_below_floor DIRECTORY: true if the data directory's format is below the floor. The format is the second byte after
+# the manifest's magic (src/wire/manifest.c).
 is_below_floor() {
     [ "$(head -c 28 "$1/manifest" 2>/dev/null | tail -c 4 | tr -d '\0')" = RGKM ] &&
         [ "$(od -An -tu1 -j29 -N1 "$1/manifest")" -lt "$floor_format" ]
@@ -49,20 +50,23 @@ old_directories() {
 
 # ---- mounts ----
 
-# is_mount PROCESS. A standby has not opened /dev/fuse yet.
+# is_mount PROCESS: true if the process is a mount. A standby has not opened /dev/fuse yet, so it is recognised by its
+# unit or by the option wait=.
 is_mount() {
     find "$1/fd" -lname /dev/fuse 2>/dev/null | grep -q . || grep -qs /rgkvfs@ "$1/cgroup" ||
         grep -qas wait= "$1/cmdline"
 }
 
-# has_old_program PROCESS. The programs of the floor's release and of later ones contain that release's number. The
-# program is searched, and not run with --version, because it may belong to another user or to a container.
+# has_old_program PROCESS: true if the process runs a release before $floor_release. The programs of that release and of
+# later ones contain its number. The program is searched for that number, and not run with --version, because it may
+# belong to another user or to a container.
 has_old_program() { ! timeout 20 grep -qasF "$floor_release" "$1/exe" && readlink "$1/exe" >/dev/null; }
 
 # mount_point_of PROCESS: prints the last path of the command line, apart from the files of --config.
 mount_point_of() { tr '\0' '\n' <"$1/cmdline" | sed '1d; /^--config$/{N;d;}' | grep ^/ | tail -n 1 | grep .; }
 
-# Looks at the processes, because the table of mounts lacks detached mounts, standbys, and the mounts of containers.
+# Prints a sentence for each mount that is too old. It searches the processes, because the mount table lacks detached
+# mounts, standbys, and the mounts of containers.
 describe_old_mounts() {
     local process path
     for process in $(processes_of rgkvfs); do
@@ -73,7 +77,7 @@ describe_old_mounts() {
     done | awk -F ' [(]process ' '!seen[$1]++'
 }
 
-# A chroot may lack /proc.
+# Prints a sentence for each FlexVolume in use. grep has -s because a chroot may lack /proc.
 describe_flexvolumes() {
     grep -sF ' - fuse.rgkvfs ' /proc/self/mountinfo | awk 'sub(/.*\/volumes\/rgkvfs~volume\//, "", $5) && !seen[$5]++ {
         print "the FlexVolume " $5 " is in use and may hold unsent writes, so stop its pods, and move it to the CSI",

@@ -5,8 +5,8 @@
 
 hold=/etc/systemd/system/rgkvd.service.d/one-stop.conf
 
-# stop_node LINES. The drop-in keeps the node stopped even across a boot. Otherwise an interrupted upgrade could
-# leave one node with the new format beside others with the old one.
+# stop_node LINES: stores LINES in the marker, and stops the node. The drop-in keeps the node stopped across a boot.
+# Otherwise an interrupted upgrade could leave one node with the new format beside others with the old one.
 stop_node() {
     lock
     put_marker mounts_stopped

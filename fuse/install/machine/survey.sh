@@ -1,11 +1,11 @@
 # shellcheck shell=sh
-# What an upgrade of this machine would break, here (floor.sh) and on other machines. The facts:
+# Reports what an upgrade of this machine would break, here (floor.sh) and on other machines. The facts:
 #
 #     below_floor     each data directory that needs the one stop
 #     peer            "ADDRESS IP" for each node that a cluster below the floor may have
 #     advertised      the address of --advertise
 #     lists_mounts    the cluster has listed all its mounts
-#     old_mount       "IP HOST RELEASE STATE DIRECTORY" for each listed mount before the floor; null means unknown
+#     old_mount       "IP HOST RELEASE STATE DIRECTORY" for each listed mount that is too old; null means unknown
 #     caller          each IP that is connected to the node
 #     known_caller    each caller that an interrupted one stop has checked
 # shellcheck disable=SC2154
@@ -14,7 +14,8 @@
 # and begins with the node's own.
 manifest_addresses() { grep -aoE "(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):$port" "$1/manifest" | sed 1d; }
 
-# known_addresses DATA: the cluster may be down, so this takes every source. The marker has the list of an earlier run.
+# known_addresses DATA: prints the addresses of the cluster's nodes. The cluster may be down, so it also reads the
+# manifests, the node's options, and the list that an earlier run has left in the marker `one_stop`.
 known_addresses() {
     local directory
     listed_machines | cut -d ' ' -f 3
@@ -42,14 +43,15 @@ report_callers() {
         sed -E 's/ *$//; s/.* //; s/:[0-9]+$//; s/[][]//g; s/%.*//; s/^::ffff://' | sort -u | report_lines caller
 }
 
-# Later releases refuse older programs, so none of those can be connected to them.
+# True if the installed release is $floor_release or older. Newer releases refuse the programs that are too old, so no
+# such program can be connected to them.
 admits_old_programs() {
     local release
     release=$({ release_of rgkvd; release_of rgkvfs; } | sort -V | head -n 1)
     [ -n "$release" ] && ! is_older "$floor_release" "$release"
 }
 
-# survey DATA: the value of --data, which may be empty.
+# survey DATA: reports the facts above. DATA is the value of --data, which may be empty.
 survey() {
     local directories process view='' format=$floor_format
     describe_obstacles | report_lines refusal
@@ -69,7 +71,7 @@ survey() {
     [ -z "$directories" ] && [ "${format:-0}" -ge "$floor_format" ] || report_peers "$1"
 }
 
-# report_reachable ADDRESSES: one address per line.
+# report_reachable ADDRESSES: reports the addresses that this machine can connect to. ADDRESSES has one per line.
 report_reachable() {
     printf '%s\n' "$1" | grep -vxF "$(probe_ports "$1" | sed -n 's/^fact cannot_reach //p')" | report_lines reachable
 }

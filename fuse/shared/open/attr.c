@@ -151,7 +151,7 @@ uint32_t attr_new_gid(const struct inode *dir, const struct fuse_ctx *who) { ret
 
 bool attr_passes_acl_on(const struct inode *dir) { return dir && dir->last.security & SECURITY_DEFAULT_ACL; }
 
-/* The store applies the umask if the list has gone meanwhile. */
+/* The store applies the umask if the directory's default ACL has been removed meanwhile. */
 void attr_new_mode(const struct inode *dir, const struct fuse_ctx *who, struct kv_request *q)
 {
     q->umask = attr_passes_acl_on(dir) ? who->umask & ACCESSPERMS : 0;

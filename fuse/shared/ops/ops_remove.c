@@ -98,7 +98,7 @@ static void remove_drained(struct call *call, enum rgkv_err err, const char *why
         call_ask(call, &(struct kv_request){.op = c->op, .key = key_bytes_of(&c->key)}, remove_done);
 }
 
-/* What went ahead in pieces is committed first: the open file keeps what the store has. */
+/* Commits a pending upload or creation before the removal, because the open file keeps only what the store has. */
 static void remove_begin(struct call *call, enum rgkv_err err, const char *why)
 {
     struct remove_call *c = (struct remove_call *)call;

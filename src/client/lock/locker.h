@@ -41,9 +41,9 @@ enum lock_call_kind {
     /* The file is being mapped, so the mount needs the delegation if it holds a lock. `want` is ignored. From now on
      * the file counts as `mapped`, until its programs hold no lock. */
     LOCK_CALL_MAP,
-    /* Follows a LOCK_CALL_MAP that has failed with EAGAIN. It waits until no other mount maps the file, and keeps them
-     * from it until the programs hold no lock. So it does with their exclusive locks; EAGAIN: one is held already.
-     * The mapping may then be read, but not written. */
+    /* Follows a LOCK_CALL_MAP that has failed with EAGAIN. It waits until no other mount maps the file, and then
+     * keeps other mounts from mapping it or locking it exclusively, until the programs hold no lock. EAGAIN: another
+     * mount holds an exclusive lock already. After success the mapping may be read, but not written. */
     LOCK_CALL_MAP_BESIDE,
 };
 

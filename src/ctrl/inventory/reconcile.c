@@ -192,7 +192,8 @@ static bool is_mounted_again(const struct round *r, const struct inventory_mount
     return false;
 }
 
-/* A mount without a description may never report its unmount, so its silence is no news. */
+/* True if the record of a silent mount can be dropped. A mount without a description may never report its unmount, so
+ * its record is dropped as soon as it is silent. */
 static bool is_obsolete(const struct round *r, const struct inventory_mount *m)
 {
     return m->silent_since_s && (!m->is_described || r->inv->n_mounts == INVENTORY_MOUNTS_MAX ||

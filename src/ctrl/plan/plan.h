@@ -97,7 +97,7 @@ struct ctrl_report {
     const struct ctrl_report_metric *metrics;
     uint32_t format;               /* The newest one that the node knows. At most UINT8_MAX. */
     uint64_t machine_id;           /* See plan_machines.h. 0: not known. */
-    uint64_t mended_boot;          /* Identifies the process that has counted CTRL_METRIC_MENDED_ROWS. 0 with that count. */
+    uint64_t mended_boot;          /* The process that has counted CTRL_METRIC_MENDED_ROWS; 0 if the count is 0. */
     uint64_t write_min_us, write_max_us; /* As in struct disk_signs. */
     bool waits_for_read;           /* CTRL_METRIC_DISK_WAIT is the age of a read, not of a write. */
     bool copies_on_write;          /* The data directory is on ZFS or btrfs. */

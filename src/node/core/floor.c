@@ -3,7 +3,8 @@
 #include "node/core/first_command.h"
 #include "node/internal.h"
 
-/* Encodes the next entry on the way to the floor. A shard group goes straight to the cluster's format, if it is known. */
+/* Encodes the next entry that the group needs to reach the floor. A shard group goes straight to the cluster's format
+ * if this node knows it. */
 static struct blob *next_entry(const struct node *n, const struct replica *r)
 {
     const uint64_t time_us = replica_time_us(n, r);
@@ -23,7 +24,7 @@ void floor_tick(struct node *n, struct replica *r)
         return;
     struct raft_status s;
     raft_status(r->raft, &s);
-    if (r->applied.index < s.last_index) /* The rest of the log may contain the entry already. */
+    if (r->applied.index < s.last_index) /* The unapplied entries may raise the format already. */
         return;
     struct blob *entry = next_entry(n, r);
     struct raft_input in = {.kind = RAFT_PROPOSED, .n_payloads = 1, .payloads = &entry};

@@ -145,7 +145,7 @@ void moves_applied(struct node *n, struct replica *r, const struct kv_command *c
         c->kind == KV_EVICT)
         return;
     moves_wake(r);
-    /* A group below the floor reports no leader, so the entry of the format changes the report too. */
+    /* A group below the floor reports no leader, so a KV_FORMAT entry changes the report too. */
     if ((ends_phase(c) || c->kind == KV_FORMAT) && replica_is_leader(r))
         node_report_soon(n);
     pulls_applied(n, r, c, result);

@@ -284,7 +284,7 @@ static void hold_poll(struct node *n, struct replica *r, uint64_t conn, const st
     pending_set_deadline(n, &p->pending, n->now_us + MIN(m->poll.hold_us, HOLD_US_MAX));
     if (at_once && !answer_poll(n, r, p))
         pending_free(n, &p->pending);
-    else if (!at_once && p->node && !out_is_full(&n->out, conn)) /* it repeats a poll that nobody has heard of */
+    else if (!at_once && p->node && !out_is_full(&n->out, conn)) /* A node repeats a poll that is not acknowledged. */
         node_reply(n, conn, m->id, &(struct msg){.kind = MSG_VIEW, .view = {.err = RGKV_PENDING}});
 }
 

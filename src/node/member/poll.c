@@ -1,8 +1,9 @@
 /* This node and the controller: a long poll for the newest view, carrying a report of what is here.
  *
  * One poll is under way at a time. Something worth telling ends the wait: a new poll replaces the held one (the
- * controller answers the old one, which we no longer know). A controller says at once that it holds a poll (RGKV_PENDING): one that
- * nobody has heard of is sent again. A controller that does not answer in time is left for the next in the list (P30). */
+ * controller answers the old one, which we no longer know). A controller acknowledges a held poll at once
+ * (RGKV_PENDING), and a poll without that acknowledgement is sent again. A controller that does not answer in time is
+ * left for the next in the list (P30). */
 #include "node/internal.h"
 #include "node/member/old_copy_report.h"
 #include "node/member/report_facts.h"
