@@ -278,7 +278,8 @@ static void connect_cluster(struct program *p)
     buf_printf(&sentence, "%.*s", (int)why.len, why.len ? (const char *)why.data : "");
     if (!why.len)
         buf_printf(&sentence, "%s", rgkv_err_sentence(err));
-    if (err == RGKV_UNREACHABLE && !p->options.embedded && !net_client_trouble(p->mount.client))
+    if (err == RGKV_UNREACHABLE && !p->options.embedded && !net_client_trouble(p->mount.client) &&
+        !client_is_below_floor(net_client_engine(p->mount.client)))
         buf_printf(&sentence, ": a majority of them must run rgkvd, and this machine must reach them; "
                               "a new cluster needs all of them");
     fail(p, EXIT_MOUNT, &sentence);

@@ -153,10 +153,8 @@ _Noreturn static void run_child(const struct embedded *e, const char *program, c
     _exit(127);
 }
 
-/* Creates the file that lets the node raise an old store to the floor (base/format.h). A cluster needs the user's
- * agreement for that, but a private store has no other nodes. Errors are ignored: a new store has no `node_dir` yet,
- * and the node reports any other failure. */
-static void agree_to_upgrade(const char *node_dir)
+/* Errors are ignored: a new store has no `node_dir` yet, and the node reports any other failure. */
+void embedded_agree_to_upgrade(const char *node_dir)
 {
     char path[PATH_BYTES + 32];
     snprintf(path, sizeof path, "%s/" UPGRADE_AGREED_NAME, node_dir);
@@ -169,7 +167,7 @@ MUST_USE static enum rgkv_err start_child(struct embedded *e, const char *dir, s
     snprintf(node_dir, sizeof node_dir, "%s/node", dir);
     snprintf(e->log, sizeof e->log, "%s/log", dir);
     snprintf(e->key, sizeof e->key, "%s/key", dir);
-    agree_to_upgrade(node_dir);
+    embedded_agree_to_upgrade(node_dir);
     find_program(program);
     pid_t parent = getpid(), child = fork();
     if (!child)

@@ -24,6 +24,9 @@ MUST_USE enum rgkv_err embedded_start(const struct options *o, struct embedded *
 MUST_USE enum rgkv_err embedded_start_again(struct embedded *e, struct buf *why);
 /* After CONFLICT: aims the options at the other mount's node, which ends with that mount. */
 bool embedded_borrow(struct options *o);
+/* Creates the file that lets the node raise an old store to the floor (base/format.h). A cluster needs the user's
+ * agreement for that, but a private store has no other nodes. */
+void embedded_agree_to_upgrade(const char *node_dir);
 void embedded_stop(struct embedded *e); /* waits for it to end */
 /* The child is not there any more. */
 bool embedded_ended(struct embedded *e);

@@ -92,7 +92,7 @@
     X(ABSENCES, "0.16.0", "locks and uploads that outlast an absence; exact block counts; unique file handles")        \
     X(LOCAL_FILES, "0.16.0", "shared directories that read from their own machine; holes that are not sent")           \
     X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")                   \
-    X(FIELDS, "0.17.0", "reports and views with a field for each fact")
+    X(FIELDS, "0.17.0", "the protocol that the next release needs")
 
 enum format {
     FORMAT_NONE, /* not known yet */
@@ -109,6 +109,9 @@ enum format {
 #define FORMAT_RELEASE_ENTRY(name, release, what) [FORMAT_##name] = (release),
 /* The previous release, which is the oldest one whose programs work with ours. */
 #define FLOOR_RELEASE FORMAT_RELEASE(FORMAT_FLOOR)
+/* The arguments of printf that explain why a view below the floor is ignored. */
+#define BELOW_FLOOR_SENTENCE                                                                                           \
+    "the cluster's data format is older than release %s: upgrade its nodes as rgkv-upgrade(7) describes", FLOOR_RELEASE
 /* The file in a node's data directory by which the user agrees to an upgrade from below the floor. */
 #define UPGRADE_AGREED_NAME "upgrade-agreed"
 /* The arguments of printf for a refusal. `subject` is like "snapshots need". */

@@ -107,6 +107,8 @@ uint8_t *client_take_reply_data(const struct client_effect *done);
 uint64_t client_id(const struct client *c);
 /* The placement as cached (may be stale), NULL before the first contact. */
 const struct ctrl_view *client_view(const struct client *c);
+/* True if the client has no view because the cluster's format is too old. */
+bool client_is_below_floor(const struct client *c);
 /* Replaces the controllers of the options: the addresses that are tried besides those of the view. */
 void client_set_hints(struct client *c, const char addrs[][ADDR_BYTES_MAX], unsigned n, uint64_t now_us);
 /* The shard that is asked about this key: that of its top-level directory, as far as is known. After the first contact. */

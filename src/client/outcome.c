@@ -197,9 +197,8 @@ void outcome_give_up(struct client *c, struct request *r)
 {
     struct buf b = {0};
     bool not_done = request_surely_not_done(r) || MUTANT(silence_is_not_done);
-    if (c->is_below_floor && !c->has_view)
-        buf_printf(&b, "the cluster's data format is older than release %s: upgrade its nodes as rgkv-upgrade(7) describes",
-                   FLOOR_RELEASE);
+    if (client_is_below_floor(c))
+        buf_printf(&b, BELOW_FLOOR_SENTENCE);
     else if (not_done)
         say_not_done(c, r, &b);
     else

@@ -14,7 +14,9 @@
  * and a peer on the same machine moves to it.
  *
  * A peer whose HELLO names a release before FLOOR_RELEASE is refused (P153). If the peer has connected to us, each of
- * its requests gets a refusal. If we have connected to the peer, we close the connection.
+ * its requests gets a refusal. If we have connected to the peer, we close the connection. Only an old node's
+ * boot epochs are still received and answered, because they tell a node that a recovery has given it up (P34).
+ * Otherwise the lost machines could return with another release than the survivor's, and form a second cluster.
  *
  * A handshake costs a third of a millisecond. So peers may begin only CONN_HANDSHAKES_MAX in each turn of the loop, and
  * the others wait for the next turn. A handshake that has begun never waits, and neither does an outgoing one. */
@@ -415,7 +417,7 @@ static struct refusal refusal_of(const struct conn *c)
     if (is_privileged(c->peer_user))
         return (struct refusal){"this cluster wants a key from a mount behind a forwarder: copy the key file of one of "
                                 "its nodes (/etc/rgkvfs/key), or give -o key=FILE",
-                                "it has shown no key, and is a forwarder"};
+                                "it has shown no key, and is probably a forwarder"};
     return (
         struct refusal){"this cluster wants a key: copy the key file of one of its nodes (/etc/rgkvfs/key), or give "
                         "-o key=FILE",
@@ -499,18 +501,32 @@ static void leave_old_node(struct conn *c)
     conn_close(c, NULL);
 }
 
+static bool has_wrong_node_id(const struct conn *c, const struct msg *m)
+{
+    return m->kind == MSG_HELLO && c->tls && m->hello.node && m->hello.node != tls_peer_id(c->tls);
+}
+
+/* Refuses a peer that has connected to us and is too old. Only an authenticated peer is believed to be a node. */
+static void reject_old_peer(struct conn *c, const struct msg *hello)
+{
+    c->node = hello->hello.node && !c->rejected && !has_wrong_node_id(c, hello);
+    c->rejected = REJECTED_RELEASE;
+}
+
 bool handshake_admits(struct conn *c, const struct msg *m)
 {
     const bool is_too_old = is_below_floor(c, m);
     if (is_too_old && !c->own)
-        c->rejected = REJECTED_RELEASE;
-    if (c->rejected)
+        reject_old_peer(c, m);
+    if (c->rejected == REJECTED_RELEASE && c->node && m->kind == MSG_BOOT_EPOCHS)
+        c->events->message(c->owner, c, m);
+    else if (c->rejected)
         send_refusal(c, m);
     else if (is_too_old)
         leave_old_node(c);
     else if (m->kind == MSG_HELLO && c->own && !c->tls && !c->greeted)
         return admits_clear_hello(c, &m->hello);
-    else if (m->kind == MSG_HELLO && c->tls && m->hello.node && m->hello.node != tls_peer_id(c->tls))
+    else if (has_wrong_node_id(c, m))
         conn_refuse(c, &c->set->counters.unproven, "its node id does not match its key");
     else
         return true;

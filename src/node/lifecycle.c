@@ -51,7 +51,7 @@ void lifecycle_log_loss(struct node *n, struct replica *r)
                "group %llu: the log of member %llu is missing: it will not vote again. Replace it%s: see \"A machine "
                "died\" in rgkv-recovery(7)",
                (unsigned long long)r->desc.gid, (unsigned long long)r->desc.member,
-               n->poll.logged_silence ? " if it is still a member" : "");
+               n->poll.complaint ? " if it is still a member" : "");
 }
 
 static bool log_fits_table(const struct replica *r, const struct wal_recovered *w)
@@ -531,7 +531,7 @@ static void finish_retiring(struct node *n, struct replica *r)
 /* A failed deletion is repeated: while the files exist, this node can hold no new member of the group. */
 void lifecycle_tick(struct node *n, struct replica *r)
 {
-    if (n->poll.logged_silence)
+    if (n->poll.complaint)
         lifecycle_log_loss(n, r);
     if (replica_votes(r))
         follow_log(n, r);

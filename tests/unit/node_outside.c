@@ -192,7 +192,10 @@ static void carry_out(struct outside *w, struct node_effect *e)
         buf_release(&rows);
         break;
     }
-    case NODE_EVENT: w->told_to_replace += strstr(e->why, "Replace it") != NULL; break;
+    case NODE_EVENT:
+        w->told_to_replace += strstr(e->why, "Replace it") != NULL;
+        w->told_to_upgrade += strstr(e->why, "upgrade its nodes") != NULL;
+        break;
     case NODE_FAILED: w->failed = true; break;
     default: break;
     }

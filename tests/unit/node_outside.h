@@ -33,6 +33,7 @@ struct outside {
     unsigned asked[NODE_STOPPED + 1];
     bool failed;
     unsigned told_to_replace; /* Lines of its log that say "Replace it". */
+    unsigned told_to_upgrade; /* Those that say "upgrade its nodes". */
     enum rgkv_err answers[8];  /* by request id: of replies */
     unsigned n_answers[8];
     bool reasoned;             /* the last one to an administrator had a sentence */

@@ -5,6 +5,7 @@
 #include "fuse/cli/admin/recover.h"
 #include "fuse/cli/setup/host.h"
 #include "fuse/host/program.h"
+#include "fuse/mount/embedded.h"
 
 bool recover_ask(const char *question, struct buf *answer)
 {
@@ -54,10 +55,13 @@ int recover_local(const struct invocation *in, const char *dir)
     buf_printf(&data, "%s%s", dir, file_exists(dir, "node/manifest") ? "/node" : "");
     const bool is_service = recover_is_service_dir(dir) && program_has_systemd() &&
                             PROGRAM_RUN(PROGRAM_QUIET, "systemctl", "stop", "rgkvd");
+    const bool is_private_store = file_exists(buf_string(&data), "../port");
+    if (is_private_store)
+        embedded_agree_to_upgrade(buf_string(&data));
     bool ok = salvage(in, buf_string(&data));
     if (is_service && PROGRAM_RUN(PROGRAM_LOUD, "systemctl", "start", "--no-block", "rgkvd") && ok)
         printf("The service rgkvd was started.\n");
-    else if (ok && file_exists(buf_string(&data), "../port"))
+    else if (ok && is_private_store)
         printf("The node of a private store starts when you mount the store.\n");
     buf_release(&data);
     return ok ? COMMAND_OK : COMMAND_REFUSED;

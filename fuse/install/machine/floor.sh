@@ -73,7 +73,7 @@ describe_old_mounts() {
         is_mount "$process" && has_old_program "$process" || continue
         path=$(mount_point_of "$process") || path="of process ${process##*/}"
         printf '%s %s\n' "the mount $path (process ${process##*/}) is older than release $floor_release and may hold" \
-            "unsent writes, so end its programs or containers, and then stop its service or unmount it"
+            "unsent writes, so make a backup, end its programs or containers, and then stop its service or unmount it"
     done | awk -F ' [(]process ' '!seen[$1]++'
 }
 

@@ -139,7 +139,7 @@ static void version_archive(struct archive *a, struct handle *h)
     ARCHIVE_PART(a, 2, pin_archive, &h->version.opened);
     ARCHIVE_NUMBER(a, 3, h->version.paged);
     if (archive_bytes(a, 4, BYTES_EMPTY).len) /* Release 0.16.0 saves a local copy of a replaced version here. */
-        archive_fail(a, "a file that was replaced before the cluster's upgrade is still open: close it, or remount");
+        archive_fail(a, "a file that was replaced under a much older release is still open: close it, or remount");
 }
 
 static void freshness_archive(struct archive *a, struct handle *h)

@@ -89,7 +89,7 @@ void orphan_archive(struct archive *a, struct mount *m, struct inode *n)
         orphan_begin(m, n);
     archive_buf(a, 1, &n->orphan->content);
     if (archive_bytes(a, 2, BYTES_EMPTY).len) /* Release 0.16.0 saves attributes here if it has copied a stored file. */
-        archive_fail(a, "a file that was removed before the cluster's upgrade is still open: close it, or remount");
+        archive_fail(a, "a file that was removed under a much older release is still open: close it, or remount");
     if (archive_is_loading(a))
         m->shared->orphan_bytes += n->orphan->content.len;
 }

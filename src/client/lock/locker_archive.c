@@ -132,7 +132,7 @@ static void file_archive(struct archive *a, struct own_file *f)
     ARCHIVE_NUMBER(a, 9, f->mapped);
     ARCHIVE_NUMBER(a, 10, f->map_refused);
     if (archive_number(a, 11, false)) /* Release 0.16.0 marks the locks that an old cluster could not take. */
-        archive_fail(a, "a lock from before the cluster's upgrade is still held: release it, or remount");
+        archive_fail(a, "a lock that was taken under a much older release is still held: release it, or remount");
     ARCHIVE_NUMBER(a, 12, f->evicted);
     ARCHIVE_NUMBER(a, 13, f->busy_us);
     ARCHIVE_NUMBER(a, 14, f->used_us);

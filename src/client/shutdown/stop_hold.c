@@ -388,7 +388,7 @@ void stop_hold_print(const struct stop_hold *h, enum hold_verdict verdict, uint6
         buf_printf(out, "the node stops: the majority is lost already");
         break;
     case HOLD_NO_NODE:
-        buf_printf(out, "the node stops without waiting: it does not reply, or takes no hold");
+        buf_printf(out, "the node stops without waiting: it does not reply, or refuses to delay its stop");
         break;
     case HOLD_EXPIRED:
         buf_printf(out, "the node stops after %u s%s%.*s", HOLD_BOUND_US / 1000000, len ? " of waiting for" : "", len,

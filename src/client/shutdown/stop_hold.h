@@ -30,7 +30,7 @@ enum hold_verdict {
     HOLD_DISPENSABLE, /* Each of the node's groups keeps a majority. */
     HOLD_UNNEEDED,    /* No other machine needs the cluster. */
     HOLD_USELESS,     /* The majority is lost even with this node. */
-    HOLD_NO_NODE,     /* The machine's own node does not reply, or takes no hold. */
+    HOLD_NO_NODE,     /* The machine's own node does not reply, or refuses to delay its stop. */
     HOLD_EXPIRED,     /* HOLD_BOUND_US has passed. */
 };
 

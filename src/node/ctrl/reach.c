@@ -139,7 +139,7 @@ void reach_tick(struct node *n)
     bool due = n->now_us >= reach_deadline_us(n);
     if (due)
         begin_round(n);
-    if (!n->poll.logged_silence)
+    if (n->poll.complaint != COMPLAINT_SILENCE)
         n->reach.logged_hash = 0;
     else if (n->manifest.cluster && (due || !n->reach.logged_hash))
         log_machines(n);

@@ -218,7 +218,7 @@ void poll_start(struct node *n)
 static void log_silence(struct node *n)
 {
     struct buf all = {0};
-    n->poll.logged_silence = true;
+    n->poll.complaint = COMPLAINT_SILENCE;
     for (unsigned i = 0; i < n->manifest.n_controllers; i++)
         buf_printf(&all, " %s", n->manifest.controllers[i]);
     node_event(n, "no controller leads: %s must run and reach each other:%.*s (this node is %s)",
@@ -227,10 +227,20 @@ static void log_silence(struct node *n)
     buf_release(&all);
 }
 
+/* Logs that the controller's view is below the floor, in the place of log_silence(). A new cluster of the previous
+ * release sends such a view for a moment, so this function waits too, though less than log_silence(). */
+static void log_old_format(struct node *n)
+{
+    if (n->poll.complaint == COMPLAINT_OLD_FORMAT || n->now_us < n->poll.replied_us + LOG_SILENCE_US / 2)
+        return;
+    n->poll.complaint = COMPLAINT_OLD_FORMAT;
+    node_event(n, BELOW_FLOOR_SENTENCE);
+}
+
 void poll_tick(struct node *n)
 {
     send_if_due(n);
-    if (!n->poll.logged_silence && n->now_us >= n->poll.replied_us + LOG_SILENCE_US)
+    if (!n->poll.complaint && n->now_us >= n->poll.replied_us + LOG_SILENCE_US)
         log_silence(n);
 }
 
@@ -264,9 +274,9 @@ static bool view_makes_sense(const struct node *n, const struct msg_view *m)
 
 static void leader_replied(struct node *n)
 {
-    if (n->poll.logged_silence)
+    if (n->poll.complaint)
         node_event(n, "the controller answers");
-    n->poll.logged_silence = false;
+    n->poll.complaint = COMPLAINT_NONE;
     n->poll.replied_us = n->now_us;
 }
 
@@ -284,7 +294,10 @@ bool poll_take_reply(struct node *n, const struct msg *m)
         poll_elsewhere(n, m->view.leader_addr);
         return false;
     }
-    if (m->view.changed && (m->view.view.format < FORMAT_FLOOR || !view_makes_sense(n, &m->view))) {
+    const bool is_below_floor = m->view.changed && m->view.view.format < FORMAT_FLOOR;
+    if (is_below_floor)
+        log_old_format(n);
+    if (is_below_floor || (m->view.changed && !view_makes_sense(n, &m->view))) {
         n->dropped++;
         poll_elsewhere(n, "");
         return false;

@@ -4,6 +4,9 @@
 
 #include "node/node.h"
 
+/* What the log says about the missing controller. */
+enum poll_complaint { COMPLAINT_NONE, COMPLAINT_SILENCE, COMPLAINT_OLD_FORMAT };
+
 struct poll {
     uint64_t id; /* Request in flight. 0: none, and the next one is due at next_us. */
     uint64_t sent_us, deadline_us, next_us;
@@ -16,7 +19,7 @@ struct poll {
     uint64_t round_trip_us;    /* Average time until that acknowledgement. */
     uint64_t replied_us;       /* Time of the last reply from the controller's leader. */
     uint64_t presence_next_us; /* Earliest time for the next MSG_PRESENCE. */
-    bool logged_silence;       /* The log says that no controller leads. */
+    enum poll_complaint complaint;
 };
 
 void poll_start(struct node *n);

@@ -118,7 +118,7 @@ check "an empty mount point" says 64 "MOUNTPOINT is missing" backup "" -- true
 mkdir -p old/.ctrl
 echo "rgkvfs 0.15.0" >old/.ctrl/version
 for command in status check "evict db"; do
-    check "$command refuses it" says 3 "./old runs a release before 0.16.0: unmount it" $command ./old
+    check "$command refuses it" says 3 "./old runs a release before 0.16.0: see" $command ./old
 done
 
 # ---- help ----

@@ -85,7 +85,7 @@ rgkvfs=$work/rgkvfs
 forwarder_start 0 $outer
 new_node $inner $outer
 is_refused "another machine" $outer elsewhere
-check "the node logs the cause" wait_until 5 grep -q "refused .*no key, and is a forwarder" "$work/node1.log"
+check "the node logs the cause" wait_until 5 grep -q "refused .*no key, and is probably a forwarder" "$work/node1.log"
 check "with the key that machine gets in" reads "$RGKVFS_KEY" $outer elsewhere
 is_refused "another user" $outer by 4344
 check "the node's user needs no key at the forwarder" keyless $outer by $user

@@ -44,4 +44,9 @@ for release in ${RELEASES:-$(releases_below_floor 0.1.0 0.15.0)}; do
     check_dead_machine
     discard_archive
 done
+
+use_layout embedded
+unpack "$top_srcdir/tests/data/embedded-0.15.0.tar.xz"
+"$rgkvfs" recover --data "$work/store" </dev/null >"$work/report" 2>&1
+check "the recovery of a private store needs no agreement" grep -F "Nothing was changed. To do it" "$work/report"
 done_testing

@@ -90,7 +90,7 @@ def assert_refused(state: bytes, words: str) -> None:
 def an_older_release_is_told_to_remount_whatever_else_its_state_has(_a: str, _b: str) -> None:
     state = with_field(saved("files"), VIEW_FORMAT, 35)
     for release in b"0.8.0", b"0.15.0":
-        assert_refused(with_field(state, RELEASE, release), "before 0.16.0 cannot be upgraded in place: unmount it")
+        assert_refused(with_field(state, RELEASE, release), "before 0.16.0 cannot be upgraded in place: see")
 
 
 @case
@@ -110,14 +110,14 @@ def a_cluster_below_the_floor_must_be_upgraded_first(_a: str, _b: str) -> None:
 def a_reader_is_refused_only_if_it_has_a_local_copy(_a: str, _b: str) -> None:
     equal(trial(with_field(saved("locks"), RETAINED_COPY, b"")), PASSED)
     copy = encode([(1, 1), (2, 10), (3, 7), (4, 200000), (5, 200000)])
-    assert_refused(with_field(saved("locks"), RETAINED_COPY, copy), "replaced before the cluster's upgrade")
+    assert_refused(with_field(saved("locks"), RETAINED_COPY, copy), "replaced under a much older release")
 
 
 @case
 def an_orphan_is_refused_only_if_it_is_a_copy_of_a_stored_file(_a: str, _b: str) -> None:
     equal(trial(with_field(saved("files"), ORPHAN, encode([(1, b"data"), (2, b"")]))), PASSED)
     copy = encode([(1, b"data"), (2, encode([(6, 7)]))])
-    assert_refused(with_field(saved("files"), ORPHAN, copy), "removed before the cluster's upgrade")
+    assert_refused(with_field(saved("files"), ORPHAN, copy), "removed under a much older release")
 
 
 @case

@@ -372,7 +372,10 @@ static void a_peer_that_reads_nothing_for_a_minute_is_closed_however_little_wait
 struct end {
     unsigned ups, downs, messages, ended;
 };
-static void link_hello(void *arg, struct msg *m) { m->hello.client = 99; }
+static void link_hello(void *arg, struct msg *m)
+{
+    m->hello = (struct msg_hello){.client = 99, .version = PACKAGE_VERSION};
+}
 static void link_up(void *arg, const char *addr) { ((struct end *)arg)->ups++; }
 static void link_down(void *arg, const char *addr) { ((struct end *)arg)->downs++; }
 static void link_message(void *arg, const char *addr, struct conn *c, const struct msg *m) { ((struct end *)arg)->messages++; }

@@ -532,6 +532,29 @@ static void P153_an_old_mount_in_clear_text_gets_only_refusals_even_from_an_open
     assert_admits_only_the_window(w, 0, false);
 }
 
+/* Returns true if boot epochs from a peer of release 0.15.0 arrive, and false if they are refused. */
+static bool old_epochs_arrive(struct world *w, uint64_t node)
+{
+    const struct boot_epoch epoch = {.node = 5, .number = 1, .boot = 1};
+    greet_as(w, node, "0.15.0");
+    conn_send_msg(w->out.conn, &(struct msg){.kind = MSG_BOOT_EPOCHS, .id = 8, .epochs = {5, 1, &epoch}});
+    UNTIL(w, w->in.messages || w->out.messages == 2);
+    return w->in.messages;
+}
+
+static void P153_only_an_old_node_with_the_key_exchanges_boot_epochs(void **state)
+{
+    static const struct conns_handshake guarded = {identity, .local_addr = ""};
+    struct world *w = *state;
+    const uint64_t node = tls_identity_id(w->out.identity);
+    assert_true(old_epochs_arrive(w, node));
+    assert_false(old_epochs_arrive(w, 0));
+    assert_false(old_epochs_arrive(w, node + 1));
+    conns_guard(w->in.conns, &guarded, &w->in);
+    conns_guard(w->out.conns, NULL, NULL);
+    assert_false(old_epochs_arrive(w, node));
+}
+
 static void P153_the_connecting_side_reports_an_old_node_and_closes(void **state)
 {
     struct world *w = *state;
@@ -573,6 +596,7 @@ int main(void)
         TEST(P153_an_old_mount_with_the_key_gets_only_refusals),
         TEST(P153_an_old_node_with_the_key_gets_only_refusals),
         TEST(P153_an_old_mount_in_clear_text_gets_only_refusals_even_from_an_open_set),
+        TEST(P153_only_an_old_node_with_the_key_exchanges_boot_epochs),
         TEST(P153_the_connecting_side_reports_an_old_node_and_closes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -411,6 +411,18 @@ static void a_view_below_the_floor_is_ignored(void **state)
     assert_int_equal(node_view(node.n)->version, 2);
 }
 
+static void a_view_that_stays_below_the_floor_is_logged_once(void **state)
+{
+    begin(member_of_three());
+    take_view(OLD_FORMAT);
+    assert_int_equal(node.told_to_upgrade, 0);
+    for (unsigned i = 0; i < 10; i++) {
+        ticks_for(&node, 1000000);
+        take_view(OLD_FORMAT);
+    }
+    assert_int_equal(node.told_to_upgrade, 1);
+}
+
 static void an_old_manifest_is_raised_and_saved_before_a_replica_opens(void **state)
 {
     struct outside w = member();
@@ -459,6 +471,7 @@ int main(void)
         NEW_CONTROLLER_TEST(an_administrator_is_served_only_at_the_floor),
         NEW_CONTROLLER_TEST(a_controller_below_the_floor_does_not_count_as_leading),
         TEST(a_view_below_the_floor_is_ignored),
+        TEST(a_view_that_stays_below_the_floor_is_logged_once),
         TEST(an_old_manifest_is_raised_and_saved_before_a_replica_opens),
         TEST(a_newer_manifest_keeps_its_format),
     };

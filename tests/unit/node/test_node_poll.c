@@ -20,11 +20,11 @@ static void a_held_poll_shows_that_a_controller_leads(void **state)
     struct outside w = member();
     start(&w);
     report_often(&w, true);
-    assert_false(w.n->poll.logged_silence);
+    assert_false(w.n->poll.complaint);
     report_often(&w, false);
-    assert_true(w.n->poll.logged_silence);
+    assert_true(w.n->poll.complaint);
     report_often(&w, true);
-    assert_false(w.n->poll.logged_silence);
+    assert_false(w.n->poll.complaint);
     stop(&w);
 }
 
