@@ -345,7 +345,7 @@ bool client_take_lease_losses(struct client *c, uint64_t now_us, const uint64_t 
 
 uint64_t client_id(const struct client *c) { return c->client; }
 const struct ctrl_view *client_view(const struct client *c) { return c->has_view ? &c->view : NULL; }
-bool client_is_below_floor(const struct client *c) { return c->is_below_floor && !c->has_view; }
+bool client_is_below_floor(const struct client *c) { return c->is_below_floor; }
 
 uint32_t client_key_shard(const struct client *c, struct bytes key)
 {

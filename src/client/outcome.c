@@ -197,7 +197,7 @@ void outcome_give_up(struct client *c, struct request *r)
 {
     struct buf b = {0};
     bool not_done = request_surely_not_done(r) || MUTANT(silence_is_not_done);
-    if (client_is_below_floor(c))
+    if (c->is_below_floor)
         buf_printf(&b, BELOW_FLOOR_SENTENCE);
     else if (not_done)
         say_not_done(c, r, &b);

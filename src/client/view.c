@@ -195,8 +195,8 @@ enum rgkv_err view_take(struct client *c, const struct msg *m)
         return !c->has_view ? RGKV_BUSY : m->cluster == c->cluster ? RGKV_OK : RGKV_WRONG_CLUSTER;
     if (c->cluster && v->cluster != c->cluster)
         return RGKV_WRONG_CLUSTER;
-    c->is_below_floor = v->format < FORMAT_FLOOR; /* Only a controller of the previous release sends such a view. */
-    if (c->is_below_floor)
+    c->is_below_floor = v->format < FORMAT_FLOOR && !c->has_view;
+    if (v->format < FORMAT_FLOOR) /* Only a controller of the previous release sends such a view. */
         return RGKV_BUSY;
     if (!m->view.changes.digest && !view_makes_sense(c, v))
         return RGKV_PROTOCOL;
