@@ -11,7 +11,8 @@ old=$(sed -n 's/^ *X(\([A-Z_]*\), "[0-9.]*".*/\1/p' src/base/format.h | sed "/^$
 old_data='src/base/format\.h|src/(kv|rows|store)/.*|src/wire/manifest\.c'
 # The controller's state machine, and the headers that declare its commands and refusals.
 old_data="$old_data|src/ctrl/(ctrl\.[ch]|rows\.c|apply_.*\.c|.*[/_]apply\.c|.*/command\.h|recovery\.h)"
-old_data="$old_data|src/ctrl/(backup/backup\.h|repair/damages\.c|snapshot/(schedule\.c|snapshot\.h)|verify/verify_record\.c)"
+old_data="$old_data|src/ctrl/(backup/backup\.h|repair/damages\.c|snapshot/(schedule\.c|snapshot\.h))"
+old_data="$old_data|src/ctrl/verify/verify_record\.c"
 # The files that raise data to the floor, or refuse what is below it.
 guards='src/node/(node\.c|core/(floor|recovery|replica)\.c|member/poll\.c)|src/rgkvd/datadir\.c'
 guards="$guards|src/client/(view\.c|handover\.c|recover/plan\.c)|fuse/cli/admin/recover_export\.c"

@@ -27,8 +27,8 @@ struct wal_spare {
 struct wal_spares *wal_spares_new(struct vfs *v, const char *dir, uint64_t segment_bytes, uint64_t seed);
 void wal_spares_free(struct wal_spares *s); /* After wal_close of all logs. */
 
-/* Records the free space that the caller measured. Deletes the spares if it is low or the logs are idle. Nothing is kept
- * until a sweep has seen enough free space. Blocks. */
+/* Records the free space that the caller measured. Deletes the spares if it is low or the logs are idle. Nothing is
+ * kept until a sweep has seen enough free space. Blocks. */
 void wal_spares_sweep(struct wal_spares *s, uint64_t now_us, uint64_t free_bytes, uint64_t total_bytes);
 /* Deletes the spares after NO_SPACE, which a quota causes even on an empty disk. Blocks. */
 void wal_spares_release(struct wal_spares *s, uint64_t now_us);

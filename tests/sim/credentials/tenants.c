@@ -192,10 +192,7 @@ void credentials_begin(struct sim *s)
 
 const uint8_t *credentials_key_for_all(const struct sim *s) { return s->credentials->key_for_all; }
 
-void credentials_run_calm(struct sim *s)
-{
-    s->credentials->requests_left = REQUESTS_AFTER_FAULTS;
-}
+void credentials_run_calm(struct sim *s) { s->credentials->requests_left = REQUESTS_AFTER_FAULTS; }
 
 static bool tenants_are_done(struct sim *s)
 {

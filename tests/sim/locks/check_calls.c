@@ -64,8 +64,7 @@ static void check_exclusion(struct program *p, struct session *session)
             bool is_near = other->mount == p->mount;
             if (is_near && conflicts)
                 FAIL(p, "it is granted position %u, which m%u.%u holds", i, other->mount->index, other->index);
-            if (!is_near && conflicts && is_kept(session) && is_kept(h->session) &&
-                (!session || !h->session))
+            if (!is_near && conflicts && is_kept(session) && is_kept(h->session) && (!session || !h->session))
                 FAIL(p, "it shares position %u of a removed file with m%u.%u", i, other->mount->index, other->index);
             if (is_near || !session || session->end || !h->session || !(conflicts || p->mapped || other->mapped))
                 continue;

@@ -1,6 +1,6 @@
 #!/bin/bash
-# A cluster below the floor that has lost its quorum is upgraded and recovered. Two of its groups had members only on the
-# lost machines, so the user either abandons those groups, or gets the machines back.
+# A cluster below the floor that has lost its quorum is upgraded and recovered. Two of its groups had members only on
+# the lost machines, so the user either abandons those groups, or gets the machines back.
 # The clusters are archives (archive-lib.sh); RELEASES names others.
 . "${top_srcdir:-.}/tests/lib/own-net.sh" # The nodes need the addresses that they had.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1

@@ -56,7 +56,10 @@ static void take_request(void *owner, struct conn *c, const struct msg *m)
 }
 
 static void ignore_close(void *owner, struct conn *c) {}
-static void say_hello(void *owner, struct conn *c) { conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello.version = PACKAGE_VERSION}); }
+static void say_hello(void *owner, struct conn *c)
+{
+    conn_send_msg(c, &(struct msg){.kind = MSG_HELLO, .hello.version = PACKAGE_VERSION});
+}
 static void peer_is_up(void *owner, struct conn *c, const struct msg *m) { ((struct peer *)owner)->up = true; }
 static void peer_is_down(void *owner, struct conn *c) { ((struct peer *)owner)->conn = NULL; }
 
