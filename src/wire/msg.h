@@ -496,7 +496,7 @@ struct manifest_replica {
     uint32_t nshards;
     bool blank;                   /* created, its first sync not yet done: may be made anew */
     bool old;                     /* its data is an older copy, or has failed verification: it takes no part any more */
-    bool alone;                   /* at the next start it goes on without the members that are lost for ever */
+    bool alone;                   /* At the next start it continues without the permanently lost members. */
     bool rebuilding;              /* its table may be marked (P63) */
     bool sealed;                  /* its log has a seal, so a missing one is damage (P117) */
     bool salvages;                /* with `alone`: a damaged log is cut off (P119) */
