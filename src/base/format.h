@@ -92,7 +92,8 @@
     X(ABSENCES, "0.16.0", "locks and uploads that outlast an absence; exact block counts; unique file handles")        \
     X(LOCAL_FILES, "0.16.0", "shared directories that read from their own machine; holes that are not sent")           \
     X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")                   \
-    X(FIELDS, "0.17.0", "the protocol that the next release needs")
+    X(FIELDS, "0.17.0", "the protocol that the next release needs")                                                    \
+    X(HOLDS, "0.17.0", "values that appear in one piece; new contents that are safe from limits and full disks")
 
 enum format {
     FORMAT_NONE, /* not known yet */

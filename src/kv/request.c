@@ -90,7 +90,15 @@ static bool acl_fields_fit(const struct kv_request *q)
 
 static bool margin_fields_fit(const struct kv_request *q)
 {
-    return q->op == KV_PATCH || (!q->acknowledged && (!q->asks_margin || q->op == KV_PUT));
+    bool writes = q->op == KV_PATCH || q->op == KV_PUT || q->op == KV_UPLOAD_WRITE;
+    bool probes = q->op == KV_STAT && q->key.len && !q->fs_snapshot && !kv_is_local_read(q);
+    return (!q->acknowledged || writes || q->op == KV_UPLOAD_OPEN) && (!q->asks_margin || writes || probes);
+}
+
+static bool hold_fields_fit(const struct kv_request *q)
+{
+    bool may_hold = q->op == KV_PUT || q->op == KV_PATCH || q->op == KV_APPEND || q->op == KV_RENAME;
+    return (!q->hold || may_hold) && (!q->parent_ns || q->op == KV_PUT);
 }
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
@@ -121,7 +129,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if ((q->flags & KV_NAMELESS && !kv_by_number(q)) || (kv_is_local_read(q) && !local_fields_fit(q)))
         return RGKV_INVALID;
-    if ((q->omits_zeros && q->op != KV_GET) || (q->opened.wall_ns && !kv_changes_contents(q)))
+    if ((q->omits_zeros && q->op != KV_GET) || (q->opened.wall_ns && !kv_changes_contents(q)) || !hold_fields_fit(q))
         return RGKV_INVALID;
     if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->length || q->flags & KV_EXTENT))
         return RGKV_INVALID;
@@ -329,6 +337,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->hold || q->parent_ns || (q->op != KV_PATCH && (q->acknowledged || (q->asks_margin && q->op != KV_PUT))))
+        return FORMAT_HOLDS;
     if (q->opened.wall_ns || (q->op == KV_XATTR_LIST && q->flags & KV_LIFETIMES))
         return FORMAT_HISTORIES;
     if (q->local.version)

@@ -127,6 +127,9 @@ struct kv_read_hints {
     /* The caller can handle a reply that arrives after another reply with a newer version of the file. Only then may
      * the local node serve a read of the newest version. */
     bool may_be_overtaken;
+    /* The caller's own client holds the file (P154). Neither the cache nor the local node may answer, because they may
+     * have the unfinished value. */
+    bool is_held;
 };
 
 static inline bool kv_flags_ask_hole_map(uint32_t flags) { return (flags & KV_HOLE_MAP) == KV_HOLE_MAP; }
@@ -149,8 +152,12 @@ struct kv_request {
     bool acls;     /* The sender knows `security` in attributes (rights.h; FORMAT_APPLICATIONS). */
     bool reserves; /* PATCH: `span` counts as allocated (V11). Only a batch makes such a request; it is never sent. */
     /* For the buffered writes of a shared mount (usage/margin.h; FORMAT_MARGINS). */
-    bool asks_margin;  /* PUT, PATCH: the reply has `margin_bytes`. */
-    bool acknowledged; /* PATCH: the program cannot get an error any more, so the overdraft and the reserve apply. */
+    /* PUT, PATCH: the reply has `margin_bytes`. From FORMAT_HOLDS on, UPLOAD_WRITE and STAT may ask, too. Such a STAT
+     * reports the margin also with NOT_FOUND, and is OWNED in another mount's volume. */
+    bool asks_margin;
+    /* PATCH: the program cannot get an error any more, so the overdraft and the reserve apply. From FORMAT_HOLDS on
+     * also for PUT, UPLOAD_OPEN and UPLOAD_WRITE. */
+    bool acknowledged;
     bool omits_zeros;  /* GET: the sender can decode a reply without its runs of zeros (FORMAT_LOCAL_FILES). */
     struct bytes key;
     union { /* The operation selects one. */
@@ -163,6 +170,9 @@ struct kv_request {
     uint64_t max_bytes;   /* The credential's limit for `within` (usage/limits.h). 0: none. */
     uint64_t fs_snapshot; /* Id of the snapshot that is read or cloned from (snapshot/fs_snapshot.h). 0: none. */
     int64_t now_ns;       /* The client's wall clock: the ctime, and the mtime of a write. */
+    /* The next two need FORMAT_HOLDS. */
+    int64_t parent_ns; /* PUT: the time for the directory if the file is created. 0: `now_ns`. */
+    uint64_t hold;     /* PUT, PATCH, APPEND, RENAME: the client's hold on the file (P154). 0: none. */
 
     uint32_t mode, uid, gid; /* The mode has permission bits only (07777). */
     uint32_t umask;          /* For a new file whose directory has no default list. It needs `acls`. */

@@ -136,7 +136,8 @@ size_t kv_request_bulk_bytes(const struct kv_request *q)
     return q->key.len + q->key2.len + data_encode(q, room).len + (has_tail(q) ? KV_REQUEST_TAIL_BYTES : 0) +
            (q->fs_snapshot ? sizeof(q->fs_snapshot) : 0) + (q->max_bytes ? sizeof(q->max_bytes) : 0) +
            (q->local.token ? 2 * sizeof(uint64_t) : 0) + (q->local.version ? sizeof(q->local.version) : 0) +
-           (q->opened.wall_ns ? sizeof(q->opened) : 0) +
+           (q->opened.wall_ns ? sizeof(q->opened) : 0) + (q->hold ? sizeof(q->hold) : 0) +
+           (q->parent_ns ? sizeof(q->parent_ns) : 0) +
            (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0) + (q->lease.len ? sizeof(uint32_t) + q->lease.len : 0);
 }
 
@@ -178,7 +179,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
                               (q->acls ? KNOWS_ACLS : 0) | (q->local.token ? IS_LOCAL : 0) |
                               (q->local.version ? NAMES_VERSION : 0) | (q->omits_zeros ? OMITS_ZEROS : 0) |
                               (q->asks_margin ? HAS_MARGIN : 0) | (q->acknowledged ? IS_ACKNOWLEDGED : 0) |
-                              (q->opened.wall_ns ? HAS_OPENED : 0));
+                              (q->opened.wall_ns ? HAS_OPENED : 0) | (q->hold ? HAS_HOLD : 0) |
+                              (q->parent_ns ? HAS_PARENT_TIME : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode | q->umask << ABOVE_MODE_SHIFT);
@@ -203,6 +205,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
     put_tail(o, &q->local.version, 1);
     if (q->opened.wall_ns)
         put_tail(o, (uint64_t[]){q->opened.shard, q->opened.time_us, q->opened.wall_ns}, 3);
+    put_tail(o, &q->hold, 1);
+    put_tail(o, (const uint64_t *)&q->parent_ns, 1);
     put_ranges(o, q, table);
 }
 
@@ -248,7 +252,8 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     *q = (struct kv_request){0};
     take_pair(in, &q->shard, &op);
     q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE | HAS_LIMIT | KNOWS_ACLS |
-                             IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED | NAMES_VERSION | OMITS_ZEROS | HAS_OPENED));
+                             IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED | NAMES_VERSION | OMITS_ZEROS | HAS_OPENED |
+                             HAS_HOLD | HAS_PARENT_TIME));
     q->large = op & IS_LARGE;
     q->acls = op & KNOWS_ACLS;
     q->asks_margin = op & HAS_MARGIN;
@@ -280,6 +285,8 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     take_tail(in, op & NAMES_VERSION, &q->local.version, 1);
     if (op & HAS_OPENED)
         take_opened(in, &q->opened);
+    take_tail(in, op & HAS_HOLD, &q->hold, 1);
+    take_tail(in, op & HAS_PARENT_TIME, (uint64_t *)&q->parent_ns, 1);
     take_ranges(in, q, table);
     data_decode(in, q);
 
