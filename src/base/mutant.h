@@ -395,6 +395,15 @@
     X(lost_node_orders,      "P151: a node obeys the orders of a node that it has given up")                     \
     X(lost_marks_relayed,    "P151: an earlier history retires the copies of a later one")                       \
     X(lost_marks_kept,       "P151: a node keeps the marks of the history that it has left")                     \
+    X(hold_read_unheld,      "P154: a read of a held file does not wait")                                        \
+    X(hold_leased,           "P154: another client gets a read lease on a held file")                            \
+    X(hold_write_unheld,     "P154: another writer of a held file does not wait")                                \
+    X(hold_txn_unheld,       "P154: a transaction does not wait for a held file")                                \
+    X(hold_rename_unheld,    "P154: a rename to another shard ignores the file's hold")                          \
+    X(hold_barrier_unheld,   "P154: a snapshot's barrier does not wait for holds")                               \
+    X(hold_freeze_unheld,    "P154: a shard's freeze does not wait for holds")                                   \
+    X(hold_leader_only,      "P154: only the leader notes a hold")                                               \
+    X(hold_notice_once,      "P154: a client does not repeat the notice that ends a hold")                       \
     X(retry_renumbered,      "B11: a retry goes out under a new sequence number")                                \
     X(refusal_is_final,      "B6: one refused copy means not done, whatever other copies are out")               \
     X(silence_is_not_done,   "B13: no answer in time means not done")

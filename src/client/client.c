@@ -69,6 +69,7 @@ void client_free(struct client *c)
     if (!c)
         return;
     routes_free(c); /* clears its timers, so the requests' are still there */
+    holds_free(c);
     placement_free(c);
     requests_free(c);
     timers_release(&c->timers);
@@ -121,12 +122,12 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
             return id;
         cache_begin(c->cache, &r->kv, &r->cache);
     }
-    const bool is_get = q->kind == CLIENT_KV && r->kv.op == KV_GET;
-    if (is_get)
+    const bool may_be_local = q->kind == CLIENT_KV && r->kv.op == KV_GET && !r->kv.hints.is_held;
+    if (may_be_local)
         local_reads_name_version(c, r);
     request_wake_at(c, r, UINT64_MAX);
     view_start(c, r);
-    if (is_get)
+    if (may_be_local)
         extent_reads_route(c, r);
     return id;
 }
@@ -152,6 +153,9 @@ static void timer_fired(struct client *c, struct timer *t)
         break;
     case TIMER_LINK:
         link_idle(c, CONTAINER_OF(t, link, idle));
+        break;
+    case TIMER_HOLDS:
+        holds_timer(c, t);
         break;
     }
 }

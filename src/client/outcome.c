@@ -22,8 +22,12 @@ void outcome_finish(struct client *c, struct request *r, enum rgkv_err err, char
     ASSERT(request_has_outcome(r) && r->state != REQUEST_DONE);
     if (r->purpose == PURPOSE_RENEWAL)
         cache_renewed(c->cache, &r->kv, reply, c->now_us);
+    else if (r->purpose == PURPOSE_HOLD_NOTICE)
+        holds_notice_ended(c, r, err);
     else
         cache_finish(c->cache, &r->cache, &r->kv, err, reply);
+    if (r->kv.hold && r->copies)
+        holds_note_request(c, r);
     if (reply && r->kv.op == KV_PATCH)
         maps_follow_patch(c, &r->kv, reply);
     r->reply.facts = BYTES_EMPTY; /* They were borrowed from the message. */
@@ -60,7 +64,7 @@ bool outcome_from_cache(struct client *c, struct request *r)
 {
     struct buf data = {0};
     struct kv_reply reply;
-    if (!cache_answer(c->cache, &r->kv, c->now_us, &data, &reply)) {
+    if (r->kv.hints.is_held || r->kv.asks_margin || !cache_answer(c->cache, &r->kv, c->now_us, &data, &reply)) {
         buf_release(&data);
         return false;
     }
@@ -119,7 +123,7 @@ static void say_silent_groups(const struct client *c, const struct request *r, s
     }
 }
 
-/* A shard replies MOVING also for a file that is reserved. */
+/* A shard replies MOVING also for a file that is reserved, or held by its writer (P154). */
 static void say_moving(const struct client *c, const struct request *r, struct buf *b)
 {
     const struct ctrl_shard *s = route_shard(c, r->kv.shard);

@@ -101,6 +101,7 @@ enum kv_op {
     KV_VOLUME_TAKE_ANY, /* FORMAT_ROLLBACK */
 
     KV_DAMAGE_LIST, /* A page of the search for the files that have lost rows (damage/protocol.h). It has no key. */
+    KV_HOLD_NOTICE, /* Ends holds of the client in the group of `shard` (hold.h; FORMAT_HOLDS). It has no key. */
 
     KV_OP_END, /* The numbers are sent and logged, so a new operation of any kind comes right before this. */
 };
@@ -114,11 +115,11 @@ enum kv_effect {
     KV_DOES_MOVE,   /* It removes the name `key`, and adds or replaces `key2`. */
     KV_DOES_SWAP,   /* Both names get the other's file. */
     KV_DOES_READ,   /* It is never logged. Only reads come from here on. */
-    KV_DOES_RENEW,  /* A read that renews a lease in the leader's memory. */
+    KV_DOES_RENEW,  /* A read that renews a lease, or ends holds, in the leader's memory. */
 };
 
 enum kv_subject {
-    KV_ON_GROUP,  /* The group's time, read leases or lost rows. */
+    KV_ON_GROUP,  /* The group's time, read leases, holds or lost rows. */
     KV_ON_FILE,   /* Files and names, as mounts cache them and snapshots keep them. */
     KV_ON_UPLOAD, /* Uploads and inode numbers that no file has yet. No rename or transaction delays these. */
     KV_ON_CROSS,  /* A cross-shard rename. The request is numbered by its `intent`. */
@@ -229,6 +230,7 @@ enum { KV_OP_NO, KV_OP_YES };
     X(WATCH_POLL,    "watch_poll",   WATCHES,      READ,   WATCH,  OBSERVER, NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
     X(WATCH_JOIN,    "watch_join",   WATCHES,      READ,   WATCH,  OBSERVER, MAY,  ONLY, NONE,  NO,  NO,   NO,    NO)  \
     X(DAMAGE_LIST,   "damage_list",  MENDING,      READ,   GROUP,  READER,   NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
+    X(HOLD_NOTICE,   "hold_notice",  HOLDS,        RENEW,  GROUP,  HOLDER,   NONE, NO,   NONE,  NO,  NO,   YES,   NO)  \
     X(VOLUME_TAKE,    "volume_take",    VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
     X(VOLUME_RELEASE, "volume_release", VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
     X(VOLUME_END,     "volume_end",     VOLUMES,   EDIT,   VOLUME, OPERATOR, ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
@@ -305,6 +307,7 @@ enum { KV_OP_NO, KV_OP_YES };
     X(WATCH_POLL,  poll_check,          done_above)      \
     X(WATCH_JOIN,  watch_check,         read_watch_join) \
     X(DAMAGE_LIST, damage_list_check,   done_above)      \
+    X(HOLD_NOTICE, hold_notice_check,   done_above)      \
     X(VOLUME_RENEW, session_check,      done_above)      \
     X(VOLUME_STAT, no_check,            done_above)      \
     X(VOLUME_LIST, volume_list_check,   done_above)

@@ -2,6 +2,7 @@
 
 #include "kv/cache/read_lease.h"
 #include "kv/damage/protocol.h"
+#include "kv/hold.h"
 #include "kv/lock/fence.h"
 #include "kv/pin/protocol.h"
 #include "kv/root.h"
@@ -97,7 +98,8 @@ static bool margin_fields_fit(const struct kv_request *q)
 
 static bool hold_fields_fit(const struct kv_request *q)
 {
-    bool may_hold = q->op == KV_PUT || q->op == KV_PATCH || q->op == KV_APPEND || q->op == KV_RENAME;
+    bool may_hold = q->op == KV_PUT || q->op == KV_PATCH || q->op == KV_APPEND || q->op == KV_RENAME ||
+                    q->op == KV_RENAME_TARGET;
     return (!q->hold || may_hold) && (!q->parent_ns || q->op == KV_PUT);
 }
 
@@ -301,6 +303,11 @@ static enum rgkv_err poll_check(const struct kv_request *q, uint32_t nshards)
 static enum rgkv_err cache_renewal_check(const struct kv_request *q, uint32_t nshards)
 {
     return valid_if(!q->key.len && stream_renewal_parse(q->data, &(struct stream_renewal){0}));
+}
+
+static enum rgkv_err hold_notice_check(const struct kv_request *q, uint32_t nshards)
+{
+    return valid_if(!q->key.len && hold_notice_is_valid(q->data));
 }
 
 static enum rgkv_err volume_take_check(const struct kv_request *q, uint32_t nshards)

@@ -172,7 +172,7 @@ struct kv_request {
     int64_t now_ns;       /* The client's wall clock: the ctime, and the mtime of a write. */
     /* The next two need FORMAT_HOLDS. */
     int64_t parent_ns; /* PUT: the time for the directory if the file is created. 0: `now_ns`. */
-    uint64_t hold;     /* PUT, PATCH, APPEND, RENAME: the client's hold on the file (P154). 0: none. */
+    uint64_t hold;     /* PUT, PATCH, APPEND, RENAME, RENAME_TARGET: the client's hold on the file (P154). 0: none. */
 
     uint32_t mode, uid, gid; /* The mode has permission bits only (07777). */
     uint32_t umask;          /* For a new file whose directory has no default list. It needs `acls`. */

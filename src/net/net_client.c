@@ -4,6 +4,7 @@
 #include <utlist.h>
 
 #include "client/handover.h"
+#include "client/holds.h"
 #include "client/urgent.h"
 #include "net/channel.h"
 #include "net/client_key.h"
@@ -471,6 +472,14 @@ void net_client_cancel(struct net_client *c, uint64_t id)
 {
     if (!c->closing)
         client_cancel(c->engine, id, clock_boot_us());
+}
+
+uint64_t net_client_hold_begin(struct net_client *c) { return client_hold_begin(c->engine); }
+
+void net_client_hold_end(struct net_client *c, uint64_t hold)
+{
+    if (!c->closing)
+        client_hold_end(c->engine, hold, clock_boot_us());
 }
 
 const char *net_client_trouble(const struct net_client *c) { return c->key.trouble.len ? (const char *)c->key.trouble.data : NULL; }

@@ -38,6 +38,9 @@ typedef void net_client_sender(void *arg, const struct kv_request *q, net_client
 /* timeout_us 0: wait for ever. q->tag and q->deadline_us are ignored. Copies what it keeps. Returns an id for cancel. */
 uint64_t net_client_submit(struct net_client *c, const struct client_request *q, uint64_t timeout_us, net_client_done *done, void *arg);
 void net_client_cancel(struct net_client *c, uint64_t id);
+/* client_hold_begin and client_hold_end (client/holds.h). The notice is sent before the loop sleeps. */
+uint64_t net_client_hold_begin(struct net_client *c);
+void net_client_hold_end(struct net_client *c, uint64_t hold);
 void net_client_set_hints(struct net_client *c, const char addrs[][ADDR_BYTES_MAX], unsigned n); /* client_set_hints */
 /* A mount's presence goes to the controller's leader now, and then with each poll. `describe` gets zeroed memory. */
 typedef void net_client_describer(void *arg, struct presence *ret_p);

@@ -73,6 +73,10 @@ static enum rgkv_err begin_read(struct node *n, struct replica *r, uint64_t conn
         return returning_serve(n, r, conn, m->id, q);
     if (q->op == KV_CACHE_RENEW)
         return begin_cache_renewal(n, r, conn, m);
+    if (q->op == KV_HOLD_NOTICE) {
+        serve_kv_reply(n, conn, m->id, &(struct kv_reply){0});
+        return RGKV_OK;
+    }
     if (q->op == KV_WATCH_POLL && !watch_poll_needs_round(r, q)) {
         watch_polls_hold(n, r, conn, m->id, q);
         return RGKV_OK;

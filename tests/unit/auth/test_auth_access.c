@@ -63,6 +63,7 @@ static const struct row {
     {KV_LOCK_BAR, "......"},
     {KV_LOCK_RENEW, "......"},
     {KV_CACHE_RENEW, "......"},
+    {KV_HOLD_NOTICE, "......"},
     {KV_LOCK_LIST, "......"},
     {KV_EXPIRE, "......"},
     {KV_OWNER_RENEW, "......"},
