@@ -600,6 +600,8 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
         q->flags |= KV_HERE;
     if (q->op == KV_LOCK && l->right == ACCESS_READ)
         q->flags |= KV_SHARED_ONLY;
+    if (l->right == ACCESS_READ)
+        q->asks_margin = false;
     if (!s->dir && (q->op == KV_STAT || (q->fs_snapshot && q->op != KV_PUT)))
         return; /* The mount of a prefix or a volume may confine itself. */
     q->within = access_names_sessions(q) || MUTANT(gate_unconfined) ? 0 : s->dir;

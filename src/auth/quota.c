@@ -493,5 +493,8 @@ enum quota_verdict quota_charge(struct quota *q, uint64_t max, const struct kv_r
 
 bool quota_has_margin(const struct quota *q, uint64_t max)
 {
-    return q->known && margin_of(max - MIN(quota_used(q), max)) == MARGIN_BYTES_MAX;
+    uint64_t used = quota_used(q);
+    ARRAY_FOR_EACH(const struct quota_upload, u, q->uploads, q->n_uploads)
+        used += u->bytes;
+    return q->known && margin_of(max - MIN(used, max)) == MARGIN_BYTES_MAX;
 }

@@ -168,6 +168,18 @@ static bool has_counter(const struct admission *p)
     return p->scope.dir && peek_has_counter(p->target.node, p->target.gid, p->scope.dir);
 }
 
+/* Prevents a margin for a key whose account is too full for the largest one. A probe must still learn of a volume, so
+ * it gets a limit that leaves no space. */
+static void withhold_margin(const struct admission *p, struct kv_request *q)
+{
+    if (!q->asks_margin || quotas_have_margin(p->gate->quotas, &p->target))
+        return;
+    if (q->op == KV_STAT)
+        q->max_bytes = 1;
+    else
+        q->asks_margin = false;
+}
+
 static bool fits_quota(struct admission *p, struct kv_request *q, char room[static ACCESS_NUMBER_BYTES])
 {
     const struct peek_group *g = &p->target.group;
@@ -180,8 +192,8 @@ static bool fits_quota(struct admission *p, struct kv_request *q, char room[stat
     p->target.dir = p->scope.dir ? access_number_key(p->scope.dir, room) : p->target.path;
     p->target.max_bytes = p->line->max_bytes;
     bool for_statfs = q->op == KV_XATTR_GET && bytes_eq(q->xattr_name, bytes_str(USAGE_SPACE_XATTR));
-    if (kv_op_reads(q->op) && (!for_statfs || kv_is_local_read(q))) /* Only a leader keeps accounts. */
-        return true;
+    if (kv_op_reads(q->op) && !q->asks_margin && (!for_statfs || kv_is_local_read(q)))
+        return true; /* A local read may be at a follower, and only a leader keeps accounts. */
     if (q->within && has_counter(p)) {
         q->max_bytes = p->line->max_bytes;
         quotas_bypass(p->gate->quotas, p->target.dir);
@@ -190,8 +202,8 @@ static bool fits_quota(struct admission *p, struct kv_request *q, char room[stat
     if (for_statfs)
         return reply_with_quota(p);
     uint32_t txn_line = 0;
-    enum rgkv_err err = quotas_charge(p->gate->quotas, &p->target, q, &txn_line);
-    q->asks_margin = q->asks_margin && quotas_have_margin(p->gate->quotas, &p->target);
+    enum rgkv_err err = kv_op_reads(q->op) ? RGKV_OK : quotas_charge(p->gate->quotas, &p->target, q, &txn_line);
+    withhold_margin(p, q);
     return !err || (err == RGKV_BUSY ? retry_later(p, err) : refuse(p, err, txn_line));
 }
 

@@ -100,6 +100,7 @@ void value_allocate(struct value *v, struct bytes key, const struct kv_request *
 struct kv_span value_extent(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, uint64_t len_max);
 
 /* ---- totals.c: the root's attributes ---- */
+static inline int64_t name_change_ns(const struct kv_request *q) { return q->parent_ns ? q->parent_ns : q->now_ns; }
 void root_name_changed(struct op *o);
 enum rgkv_err root_setattr(struct op *o);
 void root_read(const struct kv *k, struct buf *out); /* Appends the data that kv/root.h describes. */

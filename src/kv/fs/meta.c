@@ -1,6 +1,7 @@
 /* Meta rows, and the conditions that a request sets on them: the base of all operations. */
 #include "kv/expiry/lifetimes.h"
 #include "kv/fs/fs.h"
+#include "kv/parent_time.h"
 #include "kv/usage/usage.h"
 
 struct op op_begin(struct kv *k, const struct kv_request *q)
@@ -79,6 +80,15 @@ static void name_report(struct op *o, uint64_t dir, struct bytes dentry)
         recorder_name(o->k->recorder, dir, name, op_find(o, dentry, &m) ? m.attr.ino : 0);
 }
 
+/* Returns the time of a directory in which the request changes a name. The owner of a volume has already reported the
+ * times of its batch. A command that changes several names of one directory advances its time only once. */
+static int64_t parent_time_ns(const struct op *o, const struct kv_attr *dir, int64_t time_ns)
+{
+    if (o->k->format < FORMAT_HOLDS || o->batched)
+        return time_ns;
+    return dir->version == o->revision ? dir->ctime_ns : kv_parent_time_ns(dir->ctime_ns, time_ns);
+}
+
 void op_touch_parent(struct op *o, const struct dentry *p)
 {
     struct meta m;
@@ -89,7 +99,7 @@ void op_touch_parent(struct op *o, const struct dentry *p)
     if (!op_find(o, p->parent, &m))
         return;
     name_report(o, m.attr.ino, p->key);
-    m.attr.mtime_ns = m.attr.ctime_ns = o->q->now_ns;
+    m.attr.mtime_ns = m.attr.ctime_ns = parent_time_ns(o, &m.attr, name_change_ns(o->q));
     m.attr.version = o->revision;
     op_store(o, p->parent, &m);
 }

@@ -11,7 +11,7 @@ void root_name_changed(struct op *o)
     if (o->k->format < FORMAT_INODES)
         return;
     t->root_changes++;
-    t->root_changed_ns = MAX(t->root_changed_ns, o->q->now_ns);
+    t->root_changed_ns = MAX(t->root_changed_ns, name_change_ns(o->q));
 }
 
 enum rgkv_err root_setattr(struct op *o)

@@ -39,14 +39,16 @@ static enum rgkv_err judge(struct limit_check *c, const struct growth *g, uint64
         return RGKV_MOVING;
     uint64_t used = amount_charge(now.amount) + (uint64_t)MAX(elsewhere, 0) + g->upload_excess;
     bool files_fit = used <= limit || (g->charge <= 0 && !g->upload_excess);
-    if (!files_fit && c->q->acknowledged && !MUTANT(acknowledged_refused))
-        files_fit = MIN(now.overdrawn + (uint64_t)g->charge, used - limit) <= OVERDRAFT_BYTES;
+    bool may_overdraw = c->q->acknowledged && !MUTANT(acknowledged_refused);
+    if (!files_fit && may_overdraw) /* A piece passes if its commit would, but only that commit uses the overdraft. */
+        files_fit = MIN(now.overdrawn + (uint64_t)g->charge + g->upload_excess, used - limit) <= OVERDRAFT_BYTES;
     if (!files_fit)
         return refusal(c);
-    if (!g->uploaded || now.uploading <= limit)
+    uint64_t uploading = now.uploading - MIN(now.uploading, may_overdraw ? OVERDRAFT_BYTES : 0);
+    if (!g->uploaded || uploading <= limit)
         return RGKV_OK;
     c->crowded_top = g->top;
-    c->excess_bytes = now.uploading - limit;
+    c->excess_bytes = uploading - limit;
     return refusal(c);
 }
 
@@ -70,6 +72,26 @@ enum rgkv_err limit_check_result(struct limit_check *c)
     return judge(c, &own, c->q->max_bytes, elsewhere);
 }
 
+/* Returns the margin that `limit` leaves in a directory, once its open uploads are committed and its files have grown
+ * by `name_charge`, which may be negative. A counter is not exact while a pass is running, and then gives no margin. */
+static uint64_t margin_below(uint64_t limit, const struct usage_counter *now, int64_t name_charge)
+{
+    if (!limit)
+        return MARGIN_BYTES_MAX;
+    uint64_t used = (uint64_t)MAX((int64_t)amount_charge(now->amount) + name_charge, 0) + now->uploading;
+    return now->passes ? 0 : margin_of(limit - MIN(used, limit));
+}
+
+uint64_t limit_probe_margin(const struct op *o, bool file_exists)
+{
+    const struct ledger l = ledger_of(o);
+    if (!has_limits(o->k, o->q))
+        return MARGIN_BYTES_MAX;
+    uint64_t top = usage_owner_for_write(o);
+    const struct usage_counter now = counter_read(l, top);
+    return margin_below(limit_with_credential(l, top, o->q->max_bytes), &now, file_exists ? 0 : USAGE_NAME_BYTES);
+}
+
 /* For a write that has passed: records its use of the overdraft, and lowers the reply's margin to fit the limits. A
  * write within its limit must not update `overdrawn`, because the update would reset the overdraft of a credential with
  * a lower limit. */
@@ -81,8 +103,7 @@ static void settle_margin(struct op *o, const struct limit_check *c)
         uint64_t limit = limit_with_credential(l, g.top, o->q->max_bytes);
         struct usage_counter now = counter_read(l, g.top);
         uint64_t used = amount_charge(now.amount);
-        if (limit) /* The counter is not exact while a pass is running. */
-            o->margin_bytes = MIN(o->margin_bytes, now.passes ? 0 : margin_of(limit - MIN(used, limit)));
+        o->margin_bytes = MIN(o->margin_bytes, margin_below(limit, &now, g.upload_name_charge));
         if (limit && used > limit && o->q->acknowledged && g.charge > 0)
             counter_overdraw(l, g.top, limit, (uint64_t)g.charge);
     }

@@ -30,6 +30,8 @@ void limit_check_end(struct limit_check *c);
 
 /* Calls `work`, which may change only what txn/undo.h takes back. */
 MUST_USE enum rgkv_err limit_execute(struct op *o, enum rgkv_err (*work)(struct op *), enum limit_reply reply);
+/* Returns the margin that the limits leave for the file at o->at, which a probe has looked up (margin.h). */
+uint64_t limit_probe_margin(const struct op *o, bool file_exists);
 /* For a change that cannot be undone, and adds only that name. */
 MUST_USE enum rgkv_err limit_check_name(struct op *o, struct bytes dentry);
 /* For a file that a cross-shard rename brings to o->at, as far as it has come. `replaced` may be NULL. */

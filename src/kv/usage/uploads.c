@@ -8,12 +8,17 @@ struct destination {
     uint64_t credit; /* The charge that a commit would replace. */
 };
 
+uint64_t usage_owner_for_write(const struct op *o)
+{
+    return o->q->max_bytes ? o->q->within : owner_of(ledger_of(o), o->at.key);
+}
+
 static struct destination destination_find(const struct op *o)
 {
     struct op copy = *o; /* The lookup may note that the file has moved, which is no concern of a piece. */
     struct meta file;
     bool found = op_find_file(&copy, &file) && file.attr.type == KV_FILE;
-    return (struct destination){.owner = o->q->max_bytes ? o->q->within : owner_of(ledger_of(o), copy.at.key),
+    return (struct destination){.owner = usage_owner_for_write(&copy),
                                 .credit = found ? USAGE_NAME_BYTES + meta_charged(&file) : 0};
 }
 
@@ -27,9 +32,13 @@ void usage_upload_grew(struct op *o, const struct meta *upload)
     if (!upload_charge_read(l, o->q->upload.id, &u))
         u.owner = to.owner;
     uint64_t bytes = meta_allocated(upload), charge = USAGE_NAME_BYTES + bytes;
-    if (!u.owner || bytes == u.bytes)
+    if (!u.owner)
         return;
     struct growth *g = growth_of(o->k, u.owner);
+    if (g)
+        g->upload_name_charge = (int64_t)USAGE_NAME_BYTES - (int64_t)to.credit;
+    if (bytes == u.bytes)
+        return;
     if (g && bytes > u.bytes) {
         g->uploaded = true;
         g->upload_excess = charge - MIN(charge, to.credit);

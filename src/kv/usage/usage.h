@@ -35,6 +35,8 @@ struct growth {
     bool began_count;       /* The change itself has begun the directory's count, so it cannot wait for that. */
     bool uploaded;          /* An upload has grown. */
     uint64_t upload_excess; /* The charge that its commit would add. */
+    /* For the margin of a piece: the charge of a new name, less that of the file that the commit would replace. */
+    int64_t upload_name_charge;
 };
 struct growth *growth_of(struct kv *k, uint64_t top); /* NULL: no limit is being checked. */
 
@@ -85,6 +87,7 @@ void usage_count_anew(struct kv *k, uint32_t shard);  /* Keeps the settings. The
 void usage_count_some(struct kv *k, uint32_t shard, struct bytes prefix, unsigned *budget);
 
 /* ---- uploads.c: an open upload counts for the directory of its key, apart from the files ---- */
+uint64_t usage_owner_for_write(const struct op *o); /* The directory whose limits apply to a value at o->at. */
 void usage_upload_grew(struct op *o, const struct meta *upload); /* After a KV_UPLOAD_WRITE. */
 void usage_upload_ended(struct kv *k, uint32_t shard, uint64_t id);
 void usage_upload_probe(struct op *o);

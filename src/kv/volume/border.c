@@ -66,8 +66,10 @@ static bool can_never_apply(const struct kv_request *q)
 static bool leaves_files_alone(const struct op *o)
 {
     const struct kv_request *q = o->q;
-    return kv_op_reads(q->op) || kv_op_is_pin(q->op) || kv_op_is_watch(q->op) || kv_op_is_volume(q->op) ||
-           q->op == KV_NUMBERS || q->op == KV_UPLOAD_DROP || is_setting(o) || can_never_apply(q);
+    if (kv_op_reads(q->op))
+        return !q->asks_margin; /* A probe gets the answer of the write that it prepares (usage/margin.h). */
+    return kv_op_is_pin(q->op) || kv_op_is_watch(q->op) || kv_op_is_volume(q->op) || q->op == KV_NUMBERS ||
+           q->op == KV_UPLOAD_DROP || is_setting(o) || can_never_apply(q);
 }
 
 /* A volume with a mark can be deleted, which needs no room; the next rollback restores what is missing. It can also be

@@ -278,6 +278,8 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
         m.kv_reply.facts = grants_for_read(n, r, q);
     if (m.kv_reply.err == RGKV_ELSEWHERE && kv_redirect_dangles(r->kv, q))
         release_redirect(n, r, q);
+    if (m.kv_reply.margin_bytes)
+        m.kv_reply.margin_bytes = MIN(m.kv_reply.margin_bytes, space_margin(n, r));
     metrics_count_read(n, q, &m.kv_reply);
     struct buf names = {0}, volumes = {0};
     list_guard_filter(q, kv_nshards(r->kv), &m.kv_reply, &names);

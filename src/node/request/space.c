@@ -64,10 +64,13 @@ static bool only_overwrites(struct replica *r, const struct kv_request *q)
 }
 
 /* True if a shared mount's write may use the reserve, as a volume's would (V12): it is acknowledged already, or it only
- * overwrites. A database rolls back by overwriting, and does not expect that to fail on a full disk. */
+ * overwrites. A database rolls back by overwriting, and does not expect that to fail on a full disk. The
+ * commit of an upload adds only a name, so it still passes for a while after pieces have used up the reserve. */
 static bool write_fits_reserve(const struct node *n, struct replica *r, const struct kv_request *q)
 {
     uint64_t room = member_disks_room(n, r, q->acknowledged ? MARK_ACCEPTED : MARK_RESERVE);
+    if (q->acknowledged && q->flags & KV_UPLOADED)
+        return room > DISK_SHARED_MARGIN_BYTES / 2;
     return room > DISK_SHARED_MARGIN_BYTES + q->data.len && (q->acknowledged || only_overwrites(r, q));
 }
 

@@ -29,63 +29,25 @@ static const struct row {
     enum kv_op op;
     const char *allowed;
 } rows[] = {
-    {KV_PUT, "ww...."},
-    {KV_APPEND, "ww...."},
-    {KV_PATCH, "ww...."},
-    {KV_DELETE, "w....."},
-    {KV_SETATTR, "ww...."},
-    {KV_MKDIR, "w....."},
-    {KV_RMDIR, "w....."},
-    {KV_SYMLINK, "w....."},
-    {KV_RENAME, "w....."},
-    {KV_EXCHANGE, "w....."},
-    {KV_UPLOAD_OPEN, "ww...."},
-    {KV_UPLOAD_WRITE, "ww...."},
-    {KV_UPLOAD_DROP, "ww...."},
-    {KV_XATTR_SET, "ww...."},
-    {KV_XATTR_REMOVE, "ww...."},
-    {KV_HARD_LINK, "w....."},
-    {KV_NUMBERS, "......"},
-    {KV_RENAME_TARGET, "......"},
-    {KV_SETTLE, "......"},
-    {KV_RELEASE, "......"},
-    {KV_STAT, "rr...."},
-    {KV_GET, "rr...."},
-    {KV_LIST, "rr...."},
-    {KV_TIME, "rrrrrr"},
-    {KV_XATTR_GET, "rr...."},
-    {KV_XATTR_LIST, "rr...."},
-    {KV_LOCK, "......"},
-    {KV_LOCK_CLOSE, "......"},
-    {KV_LOCK_END, "......"},
-    {KV_LOCK_EXPIRE, "......"},
-    {KV_LOCK_BARRED, "......"},
-    {KV_LOCK_BAR, "......"},
-    {KV_LOCK_RENEW, "......"},
-    {KV_CACHE_RENEW, "......"},
-    {KV_HOLD_NOTICE, "......"},
-    {KV_LOCK_LIST, "......"},
-    {KV_EXPIRE, "......"},
-    {KV_OWNER_RENEW, "......"},
-    {KV_TXN, "......"},
-    {KV_TXN_STEP, "......"},
-    {KV_WATCH, "......"},
-    {KV_PIN, "rr...."},
-    {KV_UNPIN, "......"},
-    {KV_PIN_RENEW, "......"},
-    {KV_PIN_POLL, "......"},
-    {KV_TMPFILE, "......"},
-    {KV_WATCH_POLL, "......"},
-    {KV_WATCH_JOIN, "......"},
-    {KV_VOLUME_TAKE, "ww...."},
-    {KV_VOLUME_RELEASE, "ww...."},
-    {KV_VOLUME_END, "......"},
-    {KV_VOLUME_BATCH, "ww...."},
-    {KV_VOLUME_RENEW, "......"},
-    {KV_VOLUME_STAT, "rr...."},
-    {KV_DAMAGE_LIST, "rr...."},
-    {KV_VOLUME_LIST, "rr...."},
-    {KV_VOLUME_TAKE_ANY, "ww...."},
+    {KV_PUT, "ww...."},          {KV_APPEND, "ww...."},         {KV_PATCH, "ww...."},
+    {KV_DELETE, "w....."},       {KV_SETATTR, "ww...."},        {KV_MKDIR, "w....."},
+    {KV_RMDIR, "w....."},        {KV_SYMLINK, "w....."},        {KV_RENAME, "w....."},
+    {KV_EXCHANGE, "w....."},     {KV_UPLOAD_OPEN, "ww...."},    {KV_UPLOAD_WRITE, "ww...."},
+    {KV_UPLOAD_DROP, "ww...."},  {KV_XATTR_SET, "ww...."},      {KV_XATTR_REMOVE, "ww...."},
+    {KV_HARD_LINK, "w....."},    {KV_NUMBERS, "......"},        {KV_RENAME_TARGET, "......"},
+    {KV_SETTLE, "......"},       {KV_RELEASE, "......"},        {KV_STAT, "rr...."},
+    {KV_GET, "rr...."},          {KV_LIST, "rr...."},           {KV_TIME, "rrrrrr"},
+    {KV_XATTR_GET, "rr...."},    {KV_XATTR_LIST, "rr...."},     {KV_LOCK, "......"},
+    {KV_LOCK_CLOSE, "......"},   {KV_LOCK_END, "......"},       {KV_LOCK_EXPIRE, "......"},
+    {KV_LOCK_BARRED, "......"},  {KV_LOCK_BAR, "......"},       {KV_LOCK_RENEW, "......"},
+    {KV_CACHE_RENEW, "......"},  {KV_HOLD_NOTICE, "......"},    {KV_LOCK_LIST, "......"},
+    {KV_EXPIRE, "......"},       {KV_OWNER_RENEW, "......"},    {KV_TXN, "......"},
+    {KV_TXN_STEP, "......"},     {KV_WATCH, "......"},          {KV_PIN, "rr...."},
+    {KV_UNPIN, "......"},        {KV_PIN_RENEW, "......"},      {KV_PIN_POLL, "......"},
+    {KV_TMPFILE, "......"},      {KV_WATCH_POLL, "......"},     {KV_WATCH_JOIN, "......"},
+    {KV_VOLUME_TAKE, "ww...."},  {KV_VOLUME_RELEASE, "ww...."}, {KV_VOLUME_END, "......"},
+    {KV_VOLUME_BATCH, "ww...."}, {KV_VOLUME_RENEW, "......"},   {KV_VOLUME_STAT, "rr...."},
+    {KV_DAMAGE_LIST, "rr...."},  {KV_VOLUME_LIST, "rr...."},    {KV_VOLUME_TAKE_ANY, "ww...."},
 };
 
 static struct access_line line_of(const char *text)
@@ -251,6 +213,15 @@ static void a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks(void
     q = narrowed("web read projects/web", &by_number, update, room);
     assert_true(!q.within && !q.key.len && q.flags == KV_SHARED_ONLY);
     assert_int_equal(narrowed("web write projects/web", &by_number, opening, room).flags, KV_IF_INO);
+    buf_release(&room[0]);
+}
+
+static void only_a_key_that_writes_gets_a_margin(void **state)
+{
+    struct buf room[2] = {0};
+    const struct kv_request probe = {.op = KV_STAT, .key = bytes_str("projects/web/a"), .asks_margin = true};
+    assert_true(narrowed("web write projects/web", &by_number, probe, room).asks_margin);
+    assert_false(narrowed("web read projects/web", &by_number, probe, room).asks_margin);
     buf_release(&room[0]);
 }
 
@@ -568,6 +539,7 @@ int main(void)
         cmocka_unit_test(a_second_key_outside_is_refused_for_every_operation),
         cmocka_unit_test(a_key_locks_what_it_may_read),
         cmocka_unit_test(a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks),
+        cmocka_unit_test(only_a_key_that_writes_gets_a_margin),
         cmocka_unit_test(only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts),
         cmocka_unit_test(a_key_has_read_leases_only_as_its_own_client),
         cmocka_unit_test(a_credential_watches_only_within_the_number_of_its_directory),

@@ -356,6 +356,28 @@ static void acknowledged_writes_exceed_the_limit_by_the_overdraft_at_most(void *
     assert_int_equal(send(w, &q), QUOTA_FITS);
 }
 
+static void an_upload_lowers_the_margin_and_its_acknowledged_commit_is_charged_once(void **state)
+{
+    struct world *w = *state;
+    const uint64_t roomy = quota_used(&w->quota) + MARGIN_SHARES * MARGIN_BYTES_MAX;
+    const uint64_t length = LIMIT - quota_used(&w->quota) + OVERDRAFT_BYTES - USAGE_NAME_BYTES;
+    struct kv_range range = {length + USAGE_NAME_BYTES, 1};
+    struct kv_request q = {.op = KV_UPLOAD_WRITE, .key = bytes_str("new"), .upload.id = 1, .acknowledged = true};
+    q.data = bytes_of(zeros, 1);
+    q.ranges = &range;
+    q.n_ranges = 1;
+    assert_int_equal(send(w, &q), QUOTA_OVER);
+    assert_true(quota_has_margin(&w->quota, roomy));
+    range.offset = length - 1;
+    assert_int_equal(send(w, &q), QUOTA_FITS);
+    assert_false(quota_has_margin(&w->quota, roomy));
+    assert_int_equal(commit(w, "new", 1, length), QUOTA_OVER);
+    q = (struct kv_request){.op = KV_PUT, .flags = KV_UPLOADED, .key = q.key, .upload = {.id = 1, .length = length}};
+    q.acknowledged = true;
+    assert_int_equal(send(w, &q), QUOTA_FITS);
+    assert_int_equal(quota_used(&w->quota), LIMIT + OVERDRAFT_BYTES);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -378,6 +400,7 @@ int main(void)
         TEST(linking_a_nameless_file_costs_its_size),
         TEST(after_a_long_wait_the_estimate_decides),
         TEST(only_the_request_that_has_waited_gets_the_estimate),
+        TEST(an_upload_lowers_the_margin_and_its_acknowledged_commit_is_charged_once),
         TEST(acknowledged_writes_exceed_the_limit_by_the_overdraft_at_most),
         TEST(a_directory_beyond_its_limit_gets_no_credit),
         TEST(a_new_leader_with_a_slow_count_admits_the_limit_once),

@@ -60,6 +60,16 @@ static void pass_time(struct rig *r, uint64_t us)
 
 /* ---- order ---- */
 
+static void a_batch_gives_a_directory_the_time_that_its_owner_has_reported(void **state)
+{
+    struct owner *o = *state;
+    struct change early = named(CHANGE_CREATE, o->dir, "f", new_ino(o));
+    early.now_ns = 500;
+    assert_int_equal(SEND(o, early), RGKV_OK);
+    stat_of(o->rig, "v");
+    assert_int_equal(o->rig->reply.attr.mtime_ns, 500);
+}
+
 static void a_repeated_batch_changes_nothing(void **state)
 {
     struct owner *o = *state;
@@ -448,6 +458,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
+        TEST(a_batch_gives_a_directory_the_time_that_its_owner_has_reported),
         TEST(a_repeated_batch_changes_nothing),
         TEST(an_early_batch_changes_nothing_and_keeps_the_token),
         TEST(only_the_owner_with_the_live_token_is_obeyed),

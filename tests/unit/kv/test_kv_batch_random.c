@@ -446,7 +446,8 @@ static void pass_time(struct world *w, unsigned round)
 static void run_seed(void)
 {
     struct world *w = mem_zalloc(sizeof *w);
-    struct call call = {0};
+    /* The clock only goes forward, because a batch keeps an earlier time that an ordinary request would raise. */
+    struct call call = {.c.now_ns = ask(KV_MKDIR, "v").now_ns};
     prng_init(&w->prng, seed);
     for (size_t i = 0; i < sizeof w->data; i++)
         w->data[i] = (uint8_t)(1 + below(w, UINT8_MAX));

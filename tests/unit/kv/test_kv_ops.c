@@ -2,6 +2,7 @@
 #include "tests/unit/kv_help.h"
 
 #include "kv/move/move.h"
+#include "kv/parent_time.h"
 #include "kv/watch/history.h"
 #include "rows/extent.h"
 
@@ -290,6 +291,57 @@ static void a_child_that_comes_or_goes_changes_its_directorys_times(void **state
     rig_do(r, q);
     stat_of(r, "d");
     assert_true(r->reply.attr.mtime_ns == 7000);
+    rig_free(r);
+}
+
+/* Executes the change at `now_ns`, and returns the time that it gives the directory "d". */
+static int64_t directory_time_after(struct rig *r, struct kv_request q, int64_t now_ns)
+{
+    q.now_ns = now_ns;
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    stat_of(r, "d");
+    assert_int_equal(r->reply.attr.mtime_ns, r->reply.attr.ctime_ns);
+    return r->reply.attr.mtime_ns;
+}
+
+static void a_creation_can_give_its_directory_a_later_time_than_its_file(void **state)
+{
+    struct rig *r = rig_new(1);
+    struct kv_root root;
+    struct kv_request q = ask(KV_PUT, "d/f");
+    on(r, KV_MKDIR, "d");
+    q.parent_ns = 9'000'000;
+    assert_int_equal(directory_time_after(r, q, 5000), q.parent_ns);
+    stat_of(r, "d/f");
+    assert_int_equal(r->reply.attr.mtime_ns, 5000);
+    q.key = bytes_str("f");
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    kv_root_init(&root, 1);
+    assert_int_equal(rig_read(r, kv_root_request(0)), RGKV_OK);
+    assert_true(kv_root_add(&root, r->reply.data));
+    assert_int_equal(root.changed_ns, q.parent_ns);
+    kv_root_release(&root);
+    rig_free(r);
+}
+
+static void a_directorys_time_goes_back_only_from_the_far_future(void **state)
+{
+    const int64_t minute_ns = PARENT_LEAD_NS_MAX;
+    struct rig *r = rig_new_first(1);
+    struct kv_request move = ask(KV_RENAME, "d/a");
+    move.key2 = bytes_str("d/b");
+    assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_HOLDS - 1}), RGKV_OK);
+    rig_serve_all(r);
+    on(r, KV_MKDIR, "d");
+    assert_int_equal(directory_time_after(r, ask(KV_PUT, "d/a"), 500), 500); /* As an older member applies it. */
+    rig_format(r);
+    assert_int_equal(directory_time_after(r, ask(KV_PUT, "d/c"), 400), 501);
+    assert_int_equal(directory_time_after(r, ask(KV_DELETE, "d/c"), 501), 502);
+    assert_int_equal(directory_time_after(r, move, 2 * minute_ns), 2 * minute_ns);
+    assert_int_equal(directory_time_after(r, ask(KV_PUT, "d/c"), minute_ns), 2 * minute_ns + 1);
+    assert_int_equal(directory_time_after(r, ask(KV_PUT, "d/e"), minute_ns), minute_ns);
+    assert_int_equal(kv_parent_time_ns(INT64_MAX, INT64_MAX), INT64_MAX);
+    assert_int_equal(kv_parent_time_ns(INT64_MAX - 1, INT64_MIN), INT64_MIN);
     rig_free(r);
 }
 
@@ -821,6 +873,8 @@ int main(void)
         cmocka_unit_test(mkdir_of_what_is_there_is_refused),
         cmocka_unit_test(a_link_keeps_its_target_and_is_not_written_through),
         cmocka_unit_test(a_child_that_comes_or_goes_changes_its_directorys_times),
+        cmocka_unit_test(a_creation_can_give_its_directory_a_later_time_than_its_file),
+        cmocka_unit_test(a_directorys_time_goes_back_only_from_the_far_future),
         cmocka_unit_test(setattr_changes_only_what_it_names),
         cmocka_unit_test(rename_follows_rename_2),
         cmocka_unit_test(renaming_a_directory_takes_along_all_below_it),

@@ -580,6 +580,176 @@ static void an_upload_must_fit_in_place_of_its_file_and_all_must_fit_the_limit(v
     assert_int_equal(upload_add("a/f", upload_open("a/f"), 0), RGKV_OK);
 }
 
+/* ---- margins for new contents ---- */
+
+static enum rgkv_err probe_with(struct kv_request q)
+{
+    q.asks_margin = true;
+    return rig_read(r, q);
+}
+
+#define assert_probe(request, err, margin)                                                                             \
+    do {                                                                                                               \
+        assert_int_equal(probe_with(request), err);                                                                    \
+        assert_int_equal(r->reply.margin_bytes, margin);                                                               \
+    } while (0)
+
+/* The key is out of date, as after a rename by another mount. */
+static struct kv_request stat_by_number(const char *key)
+{
+    struct kv_request q = ask(KV_STAT, "b/old");
+    stat_of(r, key);
+    q.flags = KV_IF_INO | KV_MUST_EXIST;
+    q.ino = r->reply.attr.ino;
+    return q;
+}
+
+static void a_probe_reports_the_margin_of_a_file_or_a_free_name(void **state)
+{
+    assert_int_equal(write_bytes("a/f", 0), RGKV_OK);
+    assert_probe(ask(KV_STAT, "a/new"), RGKV_NOT_FOUND, MARGIN_BYTES_MAX);
+    limit("a", 2 * NAME + 1000ull * MARGIN_SHARES);
+    assert_probe(ask(KV_STAT, "a/new"), RGKV_NOT_FOUND, 1000);
+    assert_probe(ask(KV_STAT, "a/f"), RGKV_OK, 1000 + NAME / MARGIN_SHARES);
+    assert_probe(stat_by_number("a/f"), RGKV_OK, 1000 + NAME / MARGIN_SHARES);
+    assert_probe(ask(KV_STAT, "b/new"), RGKV_NOT_FOUND, MARGIN_BYTES_MAX);
+    assert_probe(ask(KV_STAT, "new"), RGKV_NOT_FOUND, MARGIN_BYTES_MAX);
+    assert_probe(ask(KV_STAT, "a/missing/new"), RGKV_NOT_FOUND, 0);
+    assert_probe(ask(KV_STAT, "a"), RGKV_OK, 0);
+    assert_int_equal(rig_read(r, ask(KV_STAT, "a/f")), RGKV_OK);
+    assert_int_equal(r->reply.margin_bytes, 0); /* An old mount does not ask. */
+}
+
+static void a_probe_obeys_the_limit_and_the_directory_of_its_credential(void **state)
+{
+    struct kv_request q = ask(KV_STAT, "a/new");
+    stat_of(r, "a");
+    q.within = r->reply.attr.ino;
+    q.max_bytes = NAME + 100ull * MARGIN_SHARES;
+    assert_probe(q, RGKV_NOT_FOUND, 100);
+    limit("a", NAME + 10ull * MARGIN_SHARES);
+    assert_probe(q, RGKV_NOT_FOUND, 10);
+    q.key = bytes_str("b/new");
+    assert_probe(q, RGKV_NOT_FOUND, 0);
+    q.within = 0;
+    q.max_bytes = 1; /* This is how the key gate withholds a margin. */
+    assert_probe(q, RGKV_NOT_FOUND, 0);
+}
+
+static void a_probe_is_refused_in_a_volume_as_a_write_is(void **state)
+{
+    struct kv_request take_a = ask(KV_VOLUME_TAKE, "a");
+    take_a.data = bytes_str("host");
+    assert_int_equal(write_bytes("a/f", 0), RGKV_OK);
+    assert_int_equal(rig_do(r, take_a), RGKV_OK);
+    r->client++;
+    assert_int_equal(write_bytes("a/new", 0), RGKV_OWNED);
+    assert_probe(ask(KV_STAT, "a/new"), RGKV_OWNED, 0);
+    assert_probe(stat_by_number("a/f"), RGKV_OWNED, 0);
+    assert_probe(ask(KV_STAT, "b/new"), RGKV_NOT_FOUND, MARGIN_BYTES_MAX);
+    assert_int_equal(rig_read(r, ask(KV_STAT, "a/f")), RGKV_OK);
+}
+
+/* An upload as a mount keeps it. */
+struct writer {
+    const char *key;
+    struct kv_upload upload;
+};
+
+static struct writer writer_open(const char *key) { return (struct writer){key, {.id = upload_open(key)}}; }
+
+static enum rgkv_err writer_add(struct writer *w, uint32_t bytes, bool acknowledged)
+{
+    struct kv_request q = ask(KV_UPLOAD_WRITE, w->key);
+    q.upload.id = w->upload.id;
+    q.data = bytes_of(filler, bytes);
+    q.ranges = &(struct kv_range){w->upload.length, bytes};
+    q.n_ranges = bytes != 0;
+    q.flags = KV_FOLLOWS_REDIRECTS;
+    q.asks_margin = true;
+    q.acknowledged = acknowledged;
+    enum rgkv_err err = rig_do(r, q);
+    if (err)
+        return err;
+    w->upload.pieces++;
+    w->upload.length += bytes;
+    w->upload.hash += kv_piece_hash(&q);
+    return RGKV_OK;
+}
+
+static enum rgkv_err writer_commit(const struct writer *w, bool acknowledged)
+{
+    struct kv_request q = ask(KV_PUT, w->key);
+    q.flags = KV_FOLLOWS_REDIRECTS | KV_UPLOADED;
+    q.upload = w->upload;
+    q.acknowledged = acknowledged;
+    return rig_do(r, q);
+}
+
+/* Adds acknowledged pieces until one is refused, and returns the length of the upload. */
+static uint64_t writer_overdraw(struct writer *w)
+{
+    while (w->upload.length <= 2 * OVERDRAFT_BYTES && !writer_add(w, sizeof(filler), true)) {
+    }
+    return w->upload.length;
+}
+
+static void the_margin_of_a_piece_counts_all_uploads_and_the_file_that_it_replaces(void **state)
+{
+    const uint32_t chunk = VALUE_CHUNK_BYTES, share = chunk / MARGIN_SHARES;
+    assert_int_equal(write_bytes("a/f", 2 * chunk), RGKV_OK);
+    limit("a", 2 * NAME + 10 * chunk);
+    struct writer new = writer_open("a/new"), replacing = writer_open("a/f");
+    assert_int_equal(writer_add(&new, chunk, false), RGKV_OK);
+    assert_int_equal(r->last.reply.margin_bytes, 7 * share);
+    assert_int_equal(writer_add(&replacing, chunk, false), RGKV_OK);
+    assert_int_equal(r->last.reply.margin_bytes, 8 * share + NAME / MARGIN_SHARES);
+    assert_int_equal(writer_add(&new, 0, false), RGKV_OK); /* A renewal. */
+    assert_int_equal(r->last.reply.margin_bytes, 6 * share);
+    assert_probe(ask(KV_STAT, "a/third"), RGKV_NOT_FOUND, 6 * share);
+}
+
+static void a_writer_within_its_margins_meets_the_limit_with_a_piece_that_it_can_repeat(void **state)
+{
+    const uint32_t bytes = 5000, fitting = 100;
+    limit("a", NAME + fitting * bytes + bytes / 2);
+    struct writer w = writer_open("a/new");
+    bool acknowledged = false;
+    while (!writer_add(&w, bytes, acknowledged) && w.upload.pieces <= fitting)
+        acknowledged = r->last.reply.margin_bytes >= bytes;
+    assert_int_equal(r->last.err, RGKV_QUOTA);
+    assert_false(acknowledged);
+    assert_int_equal(w.upload.pieces, fitting);
+    limit("a", NAME + (fitting + 1) * bytes);
+    assert_int_equal(writer_add(&w, bytes, false), RGKV_OK);
+    assert_int_equal(writer_commit(&w, false), RGKV_OK);
+    assert_usage("a", 1, (fitting + 1) * bytes);
+}
+
+static void acknowledged_pieces_and_their_commit_use_the_overdraft_once(void **state)
+{
+    limit("a", NAME);
+    struct writer w = writer_open("a/f"), next = writer_open("a/g");
+    assert_int_equal(writer_overdraw(&w), OVERDRAFT_BYTES);
+    assert_int_equal(writer_overdraw(&next), 0); /* The uploads together have the same bound. */
+    assert_int_equal(writer_commit(&w, false), RGKV_QUOTA);
+    assert_int_equal(writer_commit(&w, true), RGKV_OK);
+    assert_int_equal(writer_overdraw(&next), 0);
+    assert_int_equal(writer_commit(&next, true), RGKV_QUOTA);
+}
+
+static void an_acknowledged_put_creates_its_file_beyond_the_limit(void **state)
+{
+    struct kv_request q = ask(KV_PUT, "a/f");
+    q.data = bytes_of(filler, sizeof(filler) - NAME);
+    limit("a", 1);
+    assert_int_equal(rig_do(r, q), RGKV_FULL);
+    q.acknowledged = true;
+    assert_int_equal(rig_do(r, q), RGKV_OK);
+    struct writer w = writer_open("a/g");
+    assert_in_range(writer_overdraw(&w), OVERDRAFT_BYTES - 2 * sizeof(filler), OVERDRAFT_BYTES - sizeof(filler));
+}
+
 /* ---- several shards ---- */
 
 static struct script script, *const s = &script;
@@ -659,6 +829,13 @@ int main(void)
         TEST(a_credential_has_the_lower_of_the_two_limits),
         TEST(a_write_waits_for_a_count_but_not_for_long),
         TEST(an_upload_must_fit_in_place_of_its_file_and_all_must_fit_the_limit),
+        TEST(a_probe_reports_the_margin_of_a_file_or_a_free_name),
+        TEST(a_probe_obeys_the_limit_and_the_directory_of_its_credential),
+        TEST(a_probe_is_refused_in_a_volume_as_a_write_is),
+        TEST(the_margin_of_a_piece_counts_all_uploads_and_the_file_that_it_replaces),
+        TEST(a_writer_within_its_margins_meets_the_limit_with_a_piece_that_it_can_repeat),
+        TEST(acknowledged_pieces_and_their_commit_use_the_overdraft_once),
+        TEST(an_acknowledged_put_creates_its_file_beyond_the_limit),
         TEST_SHARDS(a_transaction_may_use_what_its_later_lines_free),
         TEST_SHARDS(each_shard_of_a_transaction_checks_its_limits),
         TEST_SHARDS(a_file_from_another_shard_must_fit),

@@ -120,6 +120,55 @@ static void a_shared_mount_gets_a_margin_and_its_acknowledged_writes_get_the_res
     assert_int_equal(request(q), RGKV_NO_SPACE);
 }
 
+static enum rgkv_err probe(const char *key)
+{
+    struct kv_request q = {.op = KV_STAT, .client = 3, .key = bytes_str(key), .asks_margin = true};
+    q.shard = kv_key_shard(q.key, 4);
+    reply = (struct kv_reply){.err = RGKV_PENDING};
+    receive(&node, &(struct msg){.kind = MSG_KV_REQUEST, .cluster = CLUSTER, .kv_request = {.gid = 3, .request = q}});
+    return reply.err;
+}
+
+static void a_probe_gets_the_margin_of_the_disks(void **state)
+{
+    disk_has(DISK_LOW_WATER_BYTES + 2 * MIB * MARGIN_SHARES);
+    assert_int_equal(probe("shared"), RGKV_NOT_FOUND);
+    assert_in_range(reply.margin_bytes, MIB, 2 * MIB);
+    assert_int_equal(probe("v/new"), RGKV_OWNED);
+    disk_has(DISK_LOW_WATER_BYTES - 1);
+    assert_int_equal(probe("shared"), RGKV_NOT_FOUND);
+    assert_int_equal(reply.margin_bytes, 0);
+}
+
+/* Checks that a full disk admits the request only if it is acknowledged. */
+static void assert_needs_reserve(struct kv_request q)
+{
+    assert_int_equal(request(q), RGKV_NO_SPACE);
+    q.acknowledged = true;
+    assert_int_equal(request(q), RGKV_OK);
+}
+
+static void an_acknowledged_upload_gets_the_reserve_and_its_commit_outlasts_its_pieces(void **state)
+{
+    const struct bytes key = bytes_str("shared");
+    const uint64_t accepted = disk_mark_bytes(1024 * MIB, MARK_ACCEPTED);
+    struct kv_request piece = {.op = KV_UPLOAD_WRITE, .key = key, .data = bytes_str("x"), .n_ranges = 1};
+    struct kv_request commit = {.op = KV_PUT, .flags = KV_UPLOADED, .key = key, .acknowledged = true};
+    piece.ranges = &(struct kv_range){0, 1};
+    disk_has(DISK_LOW_WATER_BYTES - 1);
+    assert_needs_reserve((struct kv_request){.op = KV_PUT, .key = key, .data = bytes_str("x")});
+    assert_needs_reserve((struct kv_request){.op = KV_UPLOAD_OPEN, .key = key});
+    piece.upload.id = reply.attr.version;
+    assert_needs_reserve(piece);
+    commit.upload = (struct kv_upload){piece.upload.id, .pieces = 1, .length = 1, .hash = kv_piece_hash(&piece)};
+    piece.acknowledged = true;
+    disk_has(accepted + DISK_SHARED_MARGIN_BYTES / 2);
+    assert_int_equal(request(commit), RGKV_NO_SPACE);
+    disk_has(accepted + DISK_SHARED_MARGIN_BYTES);
+    assert_int_equal(request(piece), RGKV_NO_SPACE);
+    assert_int_equal(request(commit), RGKV_OK);
+}
+
 static enum rgkv_err change_range(enum change_kind kind, uint32_t flags, uint64_t offset, uint64_t length)
 {
     static const uint8_t data[CHANGE_DATA_BYTES_MAX];
@@ -299,6 +348,8 @@ int main(void)
         TEST(accepted_changes_leave_the_table_room_for_the_log),
         TEST(a_full_disk_admits_a_few_small_files),
         TEST(a_shared_mount_gets_a_margin_and_its_acknowledged_writes_get_the_reserve),
+        TEST(a_probe_gets_the_margin_of_the_disks),
+        TEST(an_acknowledged_upload_gets_the_reserve_and_its_commit_outlasts_its_pieces),
         TEST(fallocate_needs_room_or_what_the_volume_has_freed),
         TEST(all_volumes_together_are_promised_the_room_for_accepted_changes),
         TEST(returning_space_admits_and_promises_nothing_but_lets_a_write_wait),
