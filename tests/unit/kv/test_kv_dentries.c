@@ -168,7 +168,7 @@ static void a_directory_is_worked_in_by_its_number(void **state)
     assert_int_equal(rig_read(r, ask(KV_LIST, sub)), RGKV_OK);
     assert_true(r->reply.data.len > 0);
     stat_of(r, "e/sub");
-    assert_true(r->reply.attr.mtime_ns == 1000);
+    assert_true(r->reply.attr.mtime_ns == 1001); /* The creation came at the time that the directory already had. */
     assert_int_equal(rename_to(r, KV_RENAME, d, by_number(r, "e/sub", "x"), 0), RGKV_LOOP);
     assert_int_equal(on(r, KV_DELETE, by_number(r, "e/sub", "f")), RGKV_OK);
     assert_int_equal(on(r, KV_RMDIR, sub), RGKV_OK);
