@@ -171,13 +171,20 @@ static void lose_name(struct volume *v, const struct call *c, struct file *f)
         file_add_chore(&v->memory, f);
 }
 
+/* Loads what the kernel may still read of a file after its removal, because the store keeps only regular files. A file
+ * without extended attributes needs no request for them, and unreadable ones do not prevent the removal. */
+static enum rgkv_err need_remains(struct volume *v, struct call *c, struct file *f)
+{
+    enum rgkv_err err = S_ISLNK(f->stat.mode) && file_is_used(f) ? need_target(v, c, f) : RGKV_OK;
+    return !err && need_xattrs(v, c, f) == RGKV_PENDING ? RGKV_PENDING : err;
+}
+
 static enum rgkv_err may_remove(struct volume *v, struct call *c, struct file *f, bool as_dir)
 {
     if (as_dir != file_is_dir(f))
         return as_dir ? RGKV_NOT_DIR : RGKV_IS_DIR;
     enum rgkv_err err = as_dir ? need_empty(v, c, f) : need_attrs(v, c, f);
-    /* The store keeps no removed symlink, and a path lookup may still read it. */
-    return !err && S_ISLNK(f->stat.mode) && file_is_used(f) ? need_target(v, c, f) : err;
+    return err || file_is_regular(f) ? err : need_remains(v, c, f);
 }
 
 /* ---- new files ---- */

@@ -359,6 +359,47 @@ static void extras_that_the_store_lacks_are_not_evicted(void **state)
     assert_text(world_call(w, (struct volume_call){VOLUME_READLINK, .ino = link}), "target");
 }
 
+/* As on ext4. The kernel holds such a directory while it is open, or is the working directory of a process. */
+static void a_removed_directory_keeps_attributes_that_were_not_in_memory(void **state)
+{
+    struct world *w = *state;
+    enum { REMOVED, REPLACED, PLAIN, SOURCE, DIRS };
+    uint64_t inos[DIRS];
+    w->evicted = keep_holding;
+    world_mount(w, LARGE_CACHE);
+    for (unsigned i = 0; i < DIRS; i++)
+        inos[i] = create(w, w->root, numbered(i), S_IFDIR);
+    ok(w, on_xattr(VOLUME_SETXATTR, inos[REMOVED], bytes_str("removed")));
+    ok(w, on_xattr(VOLUME_SETXATTR, inos[REPLACED], bytes_str("replaced")));
+    remount(w, 0);
+    for (unsigned i = 0; i < DIRS; i++)
+        lookup(w, w->root, numbered(i));
+    unsigned reads = count_reads(w);
+    assert_int_equal(on_name(w, VOLUME_RMDIR, w->root, numbered(PLAIN)), RGKV_OK);
+    assert_int_equal(count_reads(w), reads);
+    assert_int_equal(on_name(w, VOLUME_RMDIR, w->root, numbered(REMOVED)), RGKV_OK);
+    ok(w, (struct volume_call){VOLUME_RENAME, .ino = w->root, .name = numbered(SOURCE), .dir2 = w->root,
+                               .name2 = bytes_str("f000001")});
+    world_drain(w);
+    assert_text(world_call(w, on_xattr(VOLUME_GETXATTR, inos[REMOVED], BYTES_EMPTY)), "removed");
+    assert_text(world_call(w, on_xattr(VOLUME_GETXATTR, inos[REPLACED], BYTES_EMPTY)), "replaced");
+}
+
+static void a_directory_whose_attributes_cannot_be_read_can_be_removed(void **state)
+{
+    struct world *w = *state;
+    struct outcome removal;
+    world_mount(w, LARGE_CACHE);
+    ok(w, on_xattr(VOLUME_SETXATTR, create(w, w->root, bytes_str("d"), S_IFDIR), bytes_str("value")));
+    remount(w, LARGE_CACHE);
+    lookup(w, w->root, bytes_str("d"));
+    world_begin(w, (struct volume_call){VOLUME_RMDIR, .ino = w->root, .name = bytes_str("d")}, &removal);
+    unsigned i = flight_of(w, KV_XATTR_LIST);
+    flight_execute(w, i);
+    w->flights[i]->reply.err = RGKV_DAMAGED;
+    assert_int_equal(world_await(w, &removal).err, RGKV_OK);
+}
+
 static void an_open_file_is_not_evicted_until_it_is_closed(void **state)
 {
     struct world *w = *state;
@@ -787,6 +828,8 @@ int main(void)
         TEST(attributes_of_open_files_stay_within_the_cache),
         TEST(targets_of_held_links_stay_within_the_cache),
         TEST(extras_that_the_store_lacks_are_not_evicted),
+        TEST(a_removed_directory_keeps_attributes_that_were_not_in_memory),
+        TEST(a_directory_whose_attributes_cannot_be_read_can_be_removed),
         TEST(an_open_file_is_not_evicted_until_it_is_closed),
         TEST(a_removed_file_keeps_its_data_until_it_is_forgotten),
         TEST(a_sync_waits_only_for_the_changes_of_its_file),
