@@ -27,6 +27,7 @@ struct hold_group {
     unsigned n_open;  /* The open holds that point to it. */
     uint64_t used_us; /* When a request with a hold was last sent to the group, or ended there. */
     uint64_t notice;  /* The id of the notice in flight. 0: none. */
+    uint64_t leader;  /* A hash of the address that has answered last. 0: none has. */
     bool has_news;    /* A hold has ended since the last notice was made. */
     struct timer repeat;
 };
@@ -114,8 +115,10 @@ static void notify(struct client *c, struct hold_group *g)
     struct buf data = {0};
     notice_put(c, &data);
     const struct kv_request q = {.op = KV_HOLD_NOTICE, .shard = g->shard, .data = buf_bytes(&data)};
-    struct request *r = request_new(
-        c, &(struct client_request){.kind = CLIENT_KV, .kv = &q, .tag = g, .deadline_us = c->now_us + NOTICE_TIMEOUT_US});
+    struct request *r = request_new(c, &(struct client_request){.kind = CLIENT_KV,
+                                                                .kv = &q,
+                                                                .tag = g,
+                                                                .deadline_us = c->now_us + NOTICE_TIMEOUT_US});
     buf_release(&data);
     r->purpose = PURPOSE_HOLD_NOTICE;
     g->notice = r->id;
@@ -128,6 +131,10 @@ void holds_timer(struct client *c, struct timer *t) { notify(c, CONTAINER_OF(t, 
 void holds_notice_ended(struct client *c, const struct request *r, enum rgkv_err err)
 {
     struct hold_group *g = r->tag;
+    const uint64_t leader = r->answered && r->link ? hash64(bytes_str(r->link->addr)) : g->leader;
+    if (g->leader && leader != g->leader) /* After an election the followers count the holds' time from the start. */
+        g->used_us = c->now_us;
+    g->leader = leader;
     bool have_lapsed = r->asked_us > g->used_us + HOLD_LAPSE_US + FOLLOWER_LAG_US || MUTANT(hold_notice_once);
     ASSERT(g->notice == r->id);
     g->notice = 0;

@@ -131,7 +131,7 @@ static void say_moving(const struct client *c, const struct request *r, struct b
         buf_printf(b, "shard %u was still moving to another group", r->kv.shard);
         return;
     }
-    buf_printf(b, "an unfinished transaction or rename held the file");
+    buf_printf(b, "an unfinished write, transaction or rename held the file");
     say_silent_groups(c, r, b);
 }
 

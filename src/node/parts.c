@@ -40,6 +40,8 @@ struct part {
 static const struct part shard_group_parts[] = {
     PEER_PARTS,
     PART(precheck_elected, NULL, NULL, NULL, NULL, precheck_step_down, NULL),
+    PART(holds_elected, holds_tick, holds_tick, holds_deadline_us, NULL, holds_step_down, holds_release),
+    PART(NULL, NULL, NULL, NULL, NULL, hold_gate_step_down, NULL),
     PART(NULL, duty_cycle_tick, NULL, duty_cycle_deadline_us, NULL, NULL, NULL), /* After backlog. */
     PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After duty_cycle. */
     PART(NULL, relays_tick, NULL, NULL, NULL, NULL, NULL),
@@ -50,7 +52,7 @@ static const struct part shard_group_parts[] = {
     PART(NULL, moves_tick, moves_tick, moves_deadline_us, NULL, NULL, moves_release),
     PART(NULL, intents_tick, intents_tick, intents_deadline_us, NULL, intents_step_down, NULL),
     PART(NULL, txns_tick, txns_tick, txns_deadline_us, NULL, txns_step_down, NULL),
-    /* After txns. */
+    /* After txns and holds. */
     PART(NULL, fs_barrier_tick, fs_barrier_check_drained, fs_barrier_deadline_us, NULL, fs_barrier_step_down, NULL),
     PART(leases_begin, leases_update, NULL, leases_deadline_us, NULL, leases_step_down, NULL),
     PART(lease_holders_changed, lease_holders_tick, lease_holders_tick, lease_holders_deadline_us, NULL, NULL, NULL),

@@ -127,6 +127,7 @@ static void receive_raft(struct node *n, const struct node_input *i, const struc
     struct raft_input input = {.kind = RAFT_RECEIVED, .message = &m->message};
     input.slow_write_us = member_health_slow_write_us(n, r);
     replica_step(n, r, &input);
+    holds_heard_from(n, r, m->message.from);
 }
 
 /* Returns the replica if its raft accepts the header of a snapshot. */

@@ -49,6 +49,8 @@
 #include "node/request/apply.h"
 #include "node/request/bulk.h"
 #include "node/request/fs_barrier.h"
+#include "node/request/hold_gate.h"
+#include "node/request/holds.h"
 #include "node/request/serve.h"
 #include "node/request/trial.h"
 #include "node/request/volume_space.h"
@@ -151,6 +153,8 @@ struct replica {
     struct streams streams;
     struct grants grants;
     struct holdback holdback;
+    struct holds holds;
+    struct hold_gate hold_gate;
     struct bulk bulk;
     struct volume_space volume_space;
     struct watch_polls watch_polls;

@@ -113,6 +113,13 @@ static bool next_fact(struct reader *in, struct fact *ret_f, struct bytes *ret_e
     return true;
 }
 
+/* True if another client has a hold on the file (P154). A read lease would then let the reader bypass the leader. */
+static bool is_held_by_other(const struct replica *r, const struct kv_request *q, uint64_t ino)
+{
+    const struct hold_id id = holds_find(r, q->shard, ino);
+    return id.number && id.client != q->client && !MUTANT(hold_leased);
+}
+
 struct bytes grants_for_read(struct node *n, struct replica *r, const struct kv_request *q)
 {
     struct lease_request lease;
@@ -134,6 +141,8 @@ struct bytes grants_for_read(struct node *n, struct replica *r, const struct kv_
     struct bytes encoded;
     for (struct fact f; next_fact(&in, &f, &encoded);) {
         if (is_cooling(n, r, q->shard, f.key) && !holds(&c->stream, q->shard, f.key))
+            continue;
+        if (f.kind == FACT_ATTR && is_held_by_other(r, q, f.key))
             continue;
         streams_add_lease(r, &c->stream, q->shard, f.key)->value = 0;
         buf_put(out, encoded);

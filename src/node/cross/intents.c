@@ -94,6 +94,13 @@ static bool read_failed_finally(struct node *n, struct replica *r)
     return bad ? bad->state != BAD_ROW_NEW : mender_bad_rows(r) == BAD_ROWS_MAX;
 }
 
+/* Returns the hold that goes to the target with the file (P154), or 0. */
+static uint64_t hold_to_carry(const struct replica *r, const struct kv_intent *i, uint64_t ino)
+{
+    const struct hold_id id = holds_find(r, i->shard, ino);
+    return id.client == i->client && !MUTANT(hold_rename_unheld) ? id.number : 0;
+}
+
 static void send_piece(struct node *n, struct replica *r, struct cross_rename *c, const struct kv_intent *i)
 {
     struct kv_range range;
@@ -111,6 +118,7 @@ static void send_piece(struct node *n, struct replica *r, struct cross_rename *c
         q.data = BYTES_EMPTY;
         q.intent.outcome = c->failure;
     }
+    q.hold = q.op == KV_RENAME_TARGET && !c->failure ? hold_to_carry(r, i, q.target.ino) : 0;
     remote_send_kv(n, &c->call, &q, PIECE_TIMEOUT_US);
 }
 

@@ -5,8 +5,9 @@
 #include "kv/move/size.h"
 #include "node/internal.h"
 
-#define HOLD_US 200000u         /* The first request of a copy waits this long for a view or an entry. */
-#define STREAM_IDLE_US 5000000u /* A stream without requests is forgotten after this time. */
+#define HOLD_US 200000u            /* The first request of a copy waits this long for a view or an entry. */
+#define FREEZE_CLOSURE_US 3000000u /* New holds begin again if the move stops asking for the freeze. */
+#define STREAM_IDLE_US 5000000u    /* A stream without requests is forgotten after this time. */
 #define STREAM_TURN_BYTES                                                                                              \
     (4ull * TURN_BYTES_MAX) /* Streams add no piece to a turn that has so many bytes of replies. */
 
@@ -86,6 +87,13 @@ static struct pull_read read_of(struct node *n, const struct replica *r, const s
     return (struct pull_read){.kv = r->kv, .pull = q, .is_known = move_is_known(n, r, &q), .rows = &n->scratch};
 }
 
+/* Lets the shard's holds end, and then its read leases. True: KV_FREEZE may be the next entry. */
+static bool prepare_freeze(struct node *n, struct replica *r, uint32_t shard)
+{
+    hold_gate_close(n, r, shard, FREEZE_CLOSURE_US);
+    return (hold_gate_is_clear(n, r, shard) || MUTANT(hold_freeze_unheld)) && grants_prepare_freeze(n, r, shard);
+}
+
 /* Counts some of the shard's rows, and proposes the command that the copy needs next. False: a prefetch runs. */
 static bool advance_copy(struct node *n, struct replica *r, struct pull_read *d, struct pull_stream *s)
 {
@@ -93,7 +101,7 @@ static bool advance_copy(struct node *n, struct replica *r, struct pull_read *d,
         return false;
     if (d->next_due) {
         copy_first_if_in_doubt(r, &d->next);
-        if (d->next.kind != KV_FREEZE || grants_prepare_freeze(n, r, d->next.shard))
+        if (d->next.kind != KV_FREEZE || prepare_freeze(n, r, d->next.shard))
             shard_log_propose(n, r, &d->next);
     }
     return true;
@@ -180,9 +188,10 @@ static uint64_t state_hash(const struct node *n, const struct replica *r, uint32
 {
     struct kv_shard_status st;
     kv_shard_status(r->kv, shard, &st);
-    const uint64_t of[] = {st.state,       st.epoch,        st.copy_epoch,
-                           st.copy_round,  n->view.version, holdback_is_closed(&r->holdback, shard),
-                           r->applied.term};
+    const uint64_t of[] = {st.state,        st.epoch,
+                           st.copy_epoch,   st.copy_round,
+                           n->view.version, holdback_is_closed(&r->holdback, shard),
+                           r->applied.term, hold_gate_is_clear(n, r, shard)};
     return hash64(bytes_of(of, sizeof(of)));
 }
 

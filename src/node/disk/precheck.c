@@ -10,8 +10,10 @@
 
 struct check {
     struct prefetch_wait prefetch;
-    bool was_diverted; /* The change has waited for an entry. Further diversions must not starve it. */
-    uint64_t stream;   /* Its volume or upload, whose changes keep their order. 0: none. */
+    bool was_diverted;           /* The change has waited for an entry. Further diversions must not starve it. */
+    uint64_t stream;             /* Its volume or upload, whose changes keep their order. 0: none. */
+    struct hold_wait *hold_wait; /* NULL unless it waits for a hold. */
+    uint64_t held_until_us;      /* It is refused at this time if it still waits for a hold. 0: it has not waited. */
 };
 
 struct held_change {
@@ -52,13 +54,28 @@ static enum rgkv_err read_chunks(struct node *n, struct replica *r, const struct
     return r->precheck.verdict == RGKV_PENDING ? RGKV_PENDING : RGKV_OK;
 }
 
+/* Lets a change wait for a hold. Returns true if it has waited too long. */
+static bool await_hold(const struct node *n, struct check *c, enum rgkv_err *ret_err)
+{
+    c->was_diverted = false; /* The holder's changes must not wait behind this one. */
+    if (!c->held_until_us)
+        c->held_until_us = n->now_us + HOLD_WAIT_US;
+    *ret_err = RGKV_MOVING;
+    return n->now_us >= c->held_until_us;
+}
+
 /* Returns false if the change must wait. Otherwise *ret_err says whether it may be logged. */
 static bool check_ends(struct node *n, struct replica *r, const struct kv_request *q, struct check *c,
                        enum rgkv_err *ret_err)
 {
     unapplied_begin(r->precheck.ahead, r->applied.index);
     *ret_err = kv_may_propose(r->kv, q);
-    if (*ret_err || !r->table->ops->bad_rows || !kv_may_read_chunks(q))
+    if (*ret_err)
+        return true;
+    const enum hold_verdict verdict = hold_gate_check(n, r, q, &c->prefetch, &c->hold_wait);
+    if (verdict != HOLD_PASSES)
+        return verdict == HOLD_WAITS && await_hold(n, c, ret_err);
+    if (!r->table->ops->bad_rows || !kv_may_read_chunks(q))
         return true;
     if (r->applied.index < unapplied_last_diversion(r->precheck.ahead, q)) {
         c->was_diverted = true;
@@ -74,9 +91,18 @@ static enum rgkv_err log_change(struct node *n, struct replica *r, uint64_t conn
                                 const struct kv_request *q, precheck_proposer *propose)
 {
     enum rgkv_err err = propose(n, r, conn, request_id, q);
-    if (!err)
-        unapplied_logged(r->precheck.ahead, q, last_index(r));
-    return err;
+    if (err)
+        return err;
+    const uint64_t index = last_index(r);
+    unapplied_logged(r->precheck.ahead, q, index);
+    hold_gate_logged(r, q, index);
+    return RGKV_OK;
+}
+
+static void set_deadline(struct node *n, struct held_change *h)
+{
+    if (h->check.held_until_us && h->pending.deadline_us == UINT64_MAX)
+        pending_set_deadline(n, &h->pending, h->check.held_until_us);
 }
 
 static bool try_held(struct node *n, struct replica *r, struct pending *p)
@@ -85,8 +111,10 @@ static bool try_held(struct node *n, struct replica *r, struct pending *p)
     const struct kv_request *q = &h->command.request;
     enum rgkv_err err = RGKV_NOT_LEADER;
     if (replica_serves(n, r) &&
-        (h->check.prefetch.job || must_follow(r, q, h->check.stream, p) || !check_ends(n, r, q, &h->check, &err)))
+        (h->check.prefetch.job || must_follow(r, q, h->check.stream, p) || !check_ends(n, r, q, &h->check, &err))) {
+        set_deadline(n, h);
         return false;
+    }
     if (!err)
         err = log_change(n, r, p->conn, p->request_id, q, h->propose);
     if (err)
@@ -98,6 +126,7 @@ static void release_held(struct replica *r, struct pending *p)
 {
     struct held_change *h = held_of(p);
     r->precheck.held_bytes -= blob_bytes(h->encoded).len;
+    hold_gate_leave(r, &h->check.hold_wait);
     blob_unref(h->encoded);
     arena_release(&h->arena);
 }
@@ -113,11 +142,14 @@ enum rgkv_err precheck_propose(struct node *n, struct replica *r, uint64_t conn,
         c.stream = q->upload.id;
     if (!must_follow(r, q, c.stream, NULL) && check_ends(n, r, q, &c, &err))
         return err ? err : log_change(n, r, conn, request_id, q, propose);
-    if (all->held.n >= HELD_MAX || all->held_bytes >= HELD_BYTES_MAX)
+    if (all->held.n >= HELD_MAX || all->held_bytes >= HELD_BYTES_MAX) {
+        hold_gate_leave(r, &c.hold_wait);
         return RGKV_BUSY;
+    }
     struct held_change *h = pending_add(n, r, &all->held, &kind, conn, request_id);
     h->check = c;
     h->propose = propose;
+    set_deadline(n, h);
     h->encoded = kv_command_encode(&(struct kv_command){.kind = KV_REQUEST, .request = *q});
     all->held_bytes += blob_bytes(h->encoded).len;
     if ((err = kv_command_decode(blob_bytes(h->encoded), &h->arena, &h->command)))

@@ -174,6 +174,8 @@ static void follow_command(struct node *n, struct replica *r, const struct kv_co
     a->is_step = c->kind == KV_REQUEST && kv_op_is_step(c->request.op);
     a->claim = notices_applied(r, c);
     a->facts = grants_applied(n, r, c, &a->kv);
+    holds_applied(n, r, c, &a->kv);
+    hold_gate_applied(n, r, c);
     a->pending_txn = txns_applied(r, c, &a->kv);
     a->due_us = bulk_applied(n, r, c);
     leases_applied(n, r, c);

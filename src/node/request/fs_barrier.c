@@ -7,6 +7,8 @@
 #include "node/internal.h"
 
 #define DRAIN_US_MAX 3000000u /* Commits go on if neither the barrier nor a CANCEL comes. */
+#define CLEARING_US 1000000u  /* The barrier stops waiting for holds if the controller stops repeating its request. */
+#define RETRY_US 200000u      /* After a CANCEL no hold begins for so long, in which the next attempt comes. */
 #define DROPS_AT_ONCE_MAX 32u
 
 static void reply(struct node *n, uint64_t conn, uint64_t request_id, const struct msg_fs_snapshot_reply *a)
@@ -79,45 +81,90 @@ static void probe(struct node *n, struct replica *r, uint64_t conn, const struct
     reply(n, conn, m->id, &a);
 }
 
+static uint32_t covered_shard(const struct fs_barrier *b)
+{
+    return b->cover == KV_COVER_SHARD ? b->shard : EVERY_SHARD;
+}
+
+/* True if the snapshot would show no unfinished value (P154). */
+static bool holds_have_ended(const struct node *n, const struct replica *r)
+{
+    return hold_gate_is_clear(n, r, covered_shard(&r->fs_barrier)) || MUTANT(hold_barrier_unheld);
+}
+
+static bool is_drained(const struct node *n, const struct replica *r)
+{
+    return txns_are_drained(r) && holds_have_ended(n, r);
+}
+
 static enum rgkv_err drain(struct node *n, struct replica *r, uint64_t id)
 {
     struct fs_barrier *b = &r->fs_barrier;
     if (id > b->id) {
         b->id = id;
         b->state = BARRIER_DRAINING;
+        b->cover = KV_COVER_ALL;
+        hold_gate_close(n, r, EVERY_SHARD, DRAIN_US_MAX);
         txns_hold_commits(&r->txns, MUTANT(txn_nodrain) ? 0 : n->now_us + DRAIN_US_MAX);
     }
     if (id != b->id || b->state != BARRIER_DRAINING)
         return RGKV_STALE;
-    return txns_are_drained(r) ? RGKV_OK : RGKV_PENDING;
+    return is_drained(n, r) ? RGKV_OK : RGKV_PENDING;
+}
+
+static void begin(struct node *n, struct replica *r)
+{
+    struct fs_barrier *b = &r->fs_barrier;
+    b->proposed_us = n->now_us;
+    const struct kv_command barrier = {.kind = KV_BARRIER, .fs_snapshot = b->id, .cover = b->cover, .shard = b->shard};
+    bool logged = !propose(n, r, barrier, &b->index);
+    b->state = logged ? BARRIER_LOGGING : BARRIER_FAILED;
+    txns_hold_commits(&r->txns, 0);
+    hold_gate_open(n, r, covered_shard(b), 0);
+}
+
+static bool may_continue(const struct node *n, const struct replica *r)
+{
+    const struct fs_barrier *b = &r->fs_barrier;
+    if (b->state == BARRIER_CLEARING)
+        return holds_have_ended(n, r);
+    return b->state == BARRIER_DRAINING && b->waiter.n && is_drained(n, r);
 }
 
 void fs_barrier_check_drained(struct node *n, struct replica *r)
 {
-    if (r->fs_barrier.state == BARRIER_DRAINING && r->fs_barrier.waiter.n && txns_are_drained(r))
+    if (!may_continue(n, r))
+        return;
+    if (r->fs_barrier.state == BARRIER_CLEARING)
+        begin(n, r);
+    else
         reply_to_waiter(n, &r->fs_barrier, RGKV_OK);
 }
 
-static void begin(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
+static void clear_holds(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
 {
     struct fs_barrier *b = &r->fs_barrier;
+    b->state = BARRIER_CLEARING;
     b->id = q->id;
-    b->proposed_us = n->now_us;
+    b->cover = q->cover;
+    b->shard = q->shard;
     b->pause_us = q->pause_us;
-    const struct kv_command barrier = {.kind = KV_BARRIER, .fs_snapshot = q->id, .cover = q->cover, .shard = q->shard};
-    bool logged = !propose(n, r, barrier, &b->index);
-    b->state = logged ? BARRIER_LOGGING : BARRIER_FAILED;
-    txns_hold_commits(&r->txns, 0);
+    b->resume_us = n->now_us + CLEARING_US;
+    hold_gate_close(n, r, covered_shard(b), CLEARING_US);
+    fs_barrier_check_drained(n, r);
 }
 
 static enum rgkv_err log_barrier(struct node *n, struct replica *r, const struct msg_fs_snapshot *q)
 {
     struct fs_barrier *b = &r->fs_barrier;
-    if (q->id > b->id || (q->id == b->id && b->state == BARRIER_DRAINING))
-        begin(n, r, q);
+    if (q->cover == KV_COVER_SHARD && q->shard >= kv_nshards(r->kv))
+        return RGKV_STALE;
+    if (q->id > b->id || (q->id == b->id && (b->state == BARRIER_DRAINING || b->state == BARRIER_CLEARING)))
+        clear_holds(n, r, q);
     if (q->id != b->id)
         return RGKV_STALE;
-    return b->state == BARRIER_LOGGING ? RGKV_PENDING : b->state == BARRIER_PAUSED ? RGKV_OK : RGKV_STALE;
+    bool is_pending = b->state == BARRIER_CLEARING || b->state == BARRIER_LOGGING;
+    return is_pending ? RGKV_PENDING : b->state == BARRIER_PAUSED ? RGKV_OK : RGKV_STALE;
 }
 
 void fs_barrier_applied(struct node *n, struct replica *r, enum rgkv_err result)
@@ -155,13 +202,14 @@ void fs_barrier_reads_served(struct node *n, struct replica *r)
     reply_to_waiter(n, b, RGKV_OK);
 }
 
-static void cancel(struct replica *r, uint64_t id)
+static void cancel(const struct node *n, struct replica *r, uint64_t id)
 {
     struct fs_barrier *b = &r->fs_barrier;
     if (id != b->id || b->state == BARRIER_CONFIRMED)
         return;
     b->state = BARRIER_FAILED;
     txns_hold_commits(&r->txns, 0);
+    hold_gate_open(n, r, covered_shard(b), holds_have_ended(n, r) ? 0 : RETRY_US);
 }
 
 /* ---- reporting ---- */
@@ -272,7 +320,7 @@ void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m)
         reply_or_wait(n, r, conn, m->id, confirm(n, r, q->id));
         break;
     case FS_SNAPSHOT_CANCEL:
-        cancel(r, q->id);
+        cancel(n, r, q->id);
         break;
     case FS_SNAPSHOT_SYNC:
         sync_snapshots(n, r, conn, m);
@@ -282,15 +330,21 @@ void fs_barrier_request(struct node *n, uint64_t conn, const struct msg *m)
 
 bool fs_barrier_pauses(const struct fs_barrier *b) { return b->state == BARRIER_PAUSED && !MUTANT(barrier_nohold); }
 
+static uint64_t fails_at_us(const struct fs_barrier *b)
+{
+    return b->state == BARRIER_PAUSED || b->state == BARRIER_CLEARING ? b->resume_us : UINT64_MAX;
+}
+
 uint64_t fs_barrier_deadline_us(const struct node *n, const struct replica *r)
 {
-    return r->fs_barrier.state == BARRIER_PAUSED ? r->fs_barrier.resume_us : UINT64_MAX;
+    return may_continue(n, r) ? n->now_us : fails_at_us(&r->fs_barrier);
 }
 
 void fs_barrier_tick(struct node *n, struct replica *r)
 {
-    if (n->now_us >= fs_barrier_deadline_us(n, r))
+    if (n->now_us >= fails_at_us(&r->fs_barrier))
         r->fs_barrier.state = BARRIER_FAILED;
+    fs_barrier_check_drained(n, r);
 }
 
 void fs_barrier_step_down(struct node *n, struct replica *r)

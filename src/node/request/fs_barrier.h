@@ -7,11 +7,14 @@
 
 #define BARRIER_PAUSE_US_MAX 1600000u
 
-/*     [DRAINING ──BARRIER──▶] LOGGING ──applied──▶ PAUSED ──CONFIRM──▶ CONFIRMING ──read round──▶ CONFIRMED
- *         └──────────────────────┴────────────────────┴──refused, CANCEL, or the pause is over──▶ FAILED */
+/*     [DRAINING ──BARRIER──▶] CLEARING ──no hold──▶ LOGGING ──applied──▶ PAUSED ──CONFIRM──▶ CONFIRMING
+ *         └──────────────────────┴─────────────────────┴──────────┬─────────┘                    │ read round
+ *                     refused, CANCEL, or the wait is over        ▼                              ▼
+ *                                                               FAILED                       CONFIRMED */
 enum fs_barrier_state {
     BARRIER_FAILED,
     BARRIER_DRAINING,
+    BARRIER_CLEARING,
     BARRIER_LOGGING,
     BARRIER_PAUSED,
     BARRIER_CONFIRMING,
@@ -21,11 +24,14 @@ enum fs_barrier_state {
 struct fs_barrier { /* The newest barrier that this leader has proposed in its term. {0}: none. */
     enum fs_barrier_state state;
     uint64_t id, index; /* The snapshot, and the barrier's position in the log. */
-    uint64_t proposed_us, pause_us, resume_us;
-    uint64_t read_id;           /* CONFIRMING: the read round. */
-    struct pending_list waiter; /* The one request that waits for the next state. */
-    struct buf shards;          /* A bit for each shard that has the snapshot. */
-    uint64_t drop_index;        /* Position of the last proposed KV_DROP_SNAPSHOT. */
+    enum kv_cover cover;
+    uint32_t shard; /* KV_COVER_SHARD */
+    uint64_t proposed_us, pause_us;
+    uint64_t resume_us;              /* CLEARING, PAUSED: it fails at this time. */
+    uint64_t read_id;                /* CONFIRMING: the read round. */
+    struct pending_list waiter;      /* The one request that waits for the next state. */
+    struct buf shards;               /* A bit for each shard that has the snapshot. */
+    uint64_t drop_index;             /* Position of the last proposed KV_DROP_SNAPSHOT. */
     struct prefetch_wait notes_wait; /* Of the notes on shards, with which it answers a SYNC. */
 };
 

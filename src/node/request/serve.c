@@ -26,6 +26,9 @@ struct queued_read {
     uint64_t disk_since_us; /* Start of its wait for the disk. 0: it has not waited. */
     enum rgkv_err failure;  /* Of the disk. The read then waits for its trial. */
     struct msg *request; /* An owned copy. */
+    struct hold_id hold; /* The hold that it waits for (P154), on the file `held_ino`. */
+    uint64_t held_ino;
+    uint64_t held_until_us; /* It is refused at this time. 0: it has not waited for a hold. */
 };
 
 static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m);
@@ -64,6 +67,16 @@ static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint
     return RGKV_OK;
 }
 
+/* A notice reveals nothing, so it needs no round. It waits for one only while the leader is new or has no quorum. */
+static enum rgkv_err begin_hold_notice(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
+{
+    struct kv_reply reply;
+    if (!replica_leads(n, r) || !holds_serve_notice(r, &m->kv_request.request, &reply))
+        return queue_read(n, r, conn, m);
+    serve_kv_reply(n, conn, m->id, &reply);
+    return RGKV_OK;
+}
+
 /* Whoever asks for the time is about to change something, and that would be refused if it was born at one that is long over. Where nothing can be
  * logged he hears of that, instead of waiting for a time that is. */
 static enum rgkv_err begin_read(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
@@ -73,10 +86,8 @@ static enum rgkv_err begin_read(struct node *n, struct replica *r, uint64_t conn
         return returning_serve(n, r, conn, m->id, q);
     if (q->op == KV_CACHE_RENEW)
         return begin_cache_renewal(n, r, conn, m);
-    if (q->op == KV_HOLD_NOTICE) {
-        serve_kv_reply(n, conn, m->id, &(struct kv_reply){0});
-        return RGKV_OK;
-    }
+    if (q->op == KV_HOLD_NOTICE)
+        return begin_hold_notice(n, r, conn, m);
     if (q->op == KV_WATCH_POLL && !watch_poll_needs_round(r, q)) {
         watch_polls_hold(n, r, conn, m->id, q);
         return RGKV_OK;
@@ -184,6 +195,7 @@ static bool serve_renewal(struct node *n, struct replica *r, const struct queued
     const struct kv_request *q = &w->request->kv_request.request;
     struct kv_reply reply;
     bool served = q->op == KV_LOCK_RENEW     ? renew_serve(n, r, q, &reply)
+                  : q->op == KV_HOLD_NOTICE  ? holds_serve_notice(r, q, &reply)
                   : q->op == KV_OWNER_RENEW  ? reaper_renew_owner(n, r, q->client, &reply)
                   : q->op == KV_VOLUME_RENEW ? volume_renew_serve(n, r, q, &reply)
                                              : cache_renew_serve(n, r, q, w->arrived_us, &reply);
@@ -237,6 +249,27 @@ static enum rgkv_err read_or_try(struct node *n, struct replica *r, struct queue
     return trial_read_failed(n, r, &w->wait, q, err);
 }
 
+/* Lets a read wait for its hold. Returns true if it has waited too long, and has been refused. */
+static bool await_hold(struct node *n, struct replica *r, struct queued_read *w)
+{
+    struct pending *p = &w->wait.pending;
+    if (!w->held_until_us)
+        w->held_until_us = n->now_us + HOLD_WAIT_US;
+    if (n->now_us >= w->held_until_us) {
+        replica_refuse(n, r, p->conn, p->request_id, RGKV_MOVING);
+        return true;
+    }
+    if (p->deadline_us != w->held_until_us)
+        pending_set_deadline(n, p, w->held_until_us);
+    return false;
+}
+
+/* A read whose hold has ended ignores the turn's limit, because the next writer's hold may begin in the next turn. */
+static bool lacks_turn(const struct node *n, struct replica *r, const struct queued_read *w)
+{
+    return w->hold.number ? out_is_full(&n->out, w->wait.pending.conn) : reads_must_wait(n, r, &w->wait);
+}
+
 /* False: not yet. */
 static bool serve_one(struct node *n, struct replica *r, struct pending *p)
 {
@@ -250,7 +283,7 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
     }
     if (w->prefetch.job && n->now_us >= p->deadline_us)
         trial_read_is_slow(n, r, &w->wait, &w->request->kv_request.request);
-    if (w->prefetch.job || reads_must_wait(n, r, &w->wait))
+    if (w->prefetch.job || lacks_turn(n, r, w))
         return false;
     if (r->ctrl) {
         admin_serve_read(n, r, p->conn, w->request);
@@ -267,11 +300,17 @@ static bool serve_one(struct node *n, struct replica *r, struct pending *p)
         watch_polls_hold(n, r, p->conn, p->request_id, q);
         return true;
     }
+    if (w->hold.number && hold_id_equal(w->hold, holds_find(r, q->shard, w->held_ino)))
+        return await_hold(n, r, w);
     if (q->op != KV_TIME && holdback_is_full(&r->holdback, shard_read_by(q)))
         return false;
     enum rgkv_err err = read_or_try(n, r, w, &m.kv_reply);
     if (err == RGKV_PENDING)
         return false;
+    w->hold = err ? (struct hold_id){0} : holds_delay_read(r, q, &m.kv_reply);
+    w->held_ino = m.kv_reply.attr.ino;
+    if (w->hold.number)
+        return await_hold(n, r, w);
     if (err)
         m.kv_reply = (struct kv_reply){.err = err};
     else if (reader_for(q->op) == prefetch_read_keys)
