@@ -18,6 +18,7 @@
 #include "fuse/shared/inotify/inotify.h"
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/owner/driver.h"
+#include "fuse/shared/open/commit_timer.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/host/mountpoint.h"
 #include "fuse/core/state/notify.h"
@@ -269,6 +270,7 @@ static void commit_everything(struct mount *m)
         if (!h->released)
             commit_and_release(h);
     }
+    commit_end_holds(m);
 }
 
 static void drain(struct session *s)

@@ -12,7 +12,7 @@ fuse/mount/handover/state.c
         volume volume_loss extent_reader extent_reason lists_attributes notifier disks space_waited_us embedded_death
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
         renew_timer mapped ahead_bytes orphan_bytes refused_bytes multipart_bytes background
-        resident_heads cached_heads write_buffers dir_rounds open_dirs growth
+        resident_heads cached_heads write_buffers dir_rounds open_dirs growth holds margins
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
         volume wait_us idmap dirsync nfs reexport names_source source_is_none snapshot
@@ -22,7 +22,7 @@ fuse/mount/handover/state.c
     fuse/core/state/kernel_cache.h kernel_cache ids stale_call
 fuse/mount/handover/nodes.c
     fuse/core/inode/inode.h inodes by_id by_name by_ino nshards old_at old_until gone
-    fuse/core/inode/inode.h inode names cached_ctime_ns refs writeback_blocks handles dirty chain refused
+    fuse/core/inode/inode.h inode names cached_ctime_ns refs writeback_blocks handles dirty chain refused has_hold
     fuse/core/inode/inode.h alias n hh
     fuse/core/inode/inode.h name chain hash
     fuse/core/inode/inode.h inode_locks
@@ -34,11 +34,11 @@ fuse/core/inode/attr_archive.h
     src/rows/attr.h kv_attr xattrs alias
 fuse/mount/handover/open_file.c
     fuse/shared/open/handle.h handle fh refs node_prev node_next mapped_prev mapped_next ahead cloned programs held
-        direct heads margin
+        direct heads margin hold
     fuse/shared/open/failed_direct.h failed_direct
-    fuse/shared/open/dirty.h batch
-    fuse/shared/open/dirty.h dirty charge growth listed prev node_prev node_next
-    fuse/shared/open/commit.h commit batch waking stall stalled_version
+    fuse/shared/open/batch.h batch ends_hold
+    fuse/shared/open/dirty.h dirty charge growth listed prev node_prev node_next parent_ns
+    fuse/shared/open/commit.h commit batch waking stall stalled
     fuse/shared/open/close_notice.h close_notice
     fuse/shared/open/write_buffer.h write_buffer packed
     fuse/shared/open/write_buffer.h truncated_file
@@ -93,7 +93,8 @@ fuse/shared/lock/takers.c
     fuse/shared/lock/takers.c lock_takers survivors
     fuse/shared/lock/takers.c lock_taker cluster_locks
 fuse/shared/open/multipart.c
-    fuse/shared/open/multipart.c multipart first_key queue in_flight grew ended dropped waiters
+    fuse/shared/open/multipart.c multipart first_key queue in_flight grew ended dropped waiters refused opens_accepted
+        margin
 fuse/shared/open/orphan.c
     fuse/shared/open/orphan.c orphan m
 fuse/shared/open/refused_pages.c

@@ -45,7 +45,7 @@ void call_ask_about(struct call *c, const struct kv_request *q, uint64_t ino, ca
         copy.now_ns = mount_wall_ns();
     c->about = 0;
     c->about_creation = false;
-    c->root_changed_ns = changes_root(q) ? copy.now_ns : 0;
+    c->root_changed_ns = changes_root(q) ? (copy.parent_ns ? copy.parent_ns : copy.now_ns) : 0;
     c->asked = done;
     call_send(c, &copy, ino, answered);
 }

@@ -68,6 +68,7 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
         err = restrict_to_creation(c, n, &copy, &done);
     c->asked_nameless = n->nameless && !c->needs_name && kv_by_number(&copy);
     copy.flags |= c->asked_nameless ? KV_NAMELESS : 0;
+    copy.hints.is_held = q->op == KV_GET && !(q->flags & KV_IF_VERSION) && n->has_hold;
     if (err) {
         c->asked = done;
         later(c, 0, not_addressed);

@@ -8,6 +8,8 @@
 #include "fuse/core/caller/proc.h"
 #include "fuse/core/inode/moved.h"
 
+#define CENTURY_US (100ull * 365 * 24 * 3600 * 1000000)
+
 static void interrupted_callback(fuse_req_t req, void *arg)
 {
     interrupt_note(arg); /* only noted: an answer from here would deadlock in libfuse */
@@ -100,6 +102,8 @@ static uint64_t time_left_us(const struct call *c)
 
 bool call_has_time(const struct call *c) { return time_left_us(c) != 1; }
 
+void call_outlast_timeout(struct call *c) { c->patience_us = c->m->options->timeout_us ? CENTURY_US : 0; }
+
 void call_ask_any(struct call *c, const struct client_request *q, call_done *done)
 {
     ASSERT(!c->ticket);
@@ -136,15 +140,9 @@ void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_do
         return;
     }
     c->fenced = copy.fence.len > 0;
-    if (kv_changes_contents(q) && call_format(c) >= FORMAT_HISTORIES)
+    if (kv_changes_contents(q) && mount_format(c->m) >= FORMAT_HISTORIES)
         copy.opened = c->opened;
     call_ask_any(c, &(struct client_request){.kind = CLIENT_KV, .kv = &copy, .waits_for_space = !c->skips_space_wait}, done);
-}
-
-uint32_t call_format(const struct call *c)
-{
-    const struct ctrl_view *v = client_view(net_client_engine(c->m->client));
-    return v ? v->format : FORMAT_NONE;
 }
 
 void call_end(struct call *c)
@@ -192,6 +190,8 @@ void call_reply_errno(struct call *c, int number)
 {
     if (c->aborted && (number == EINTR || number == ETIMEDOUT))
         number = ECANCELED;
+    if (c->timed_out && number == EINTR)
+        number = ETIMEDOUT;
     number = call_errno(c->m, number);
     c->number = number;
     if (number)
@@ -246,6 +246,10 @@ void call_reply_err(struct call *c, enum rgkv_err err, const char *why)
     if (c->given_up && err == RGKV_CANCELLED) {
         err = RGKV_UNREACHABLE;
         why = "a call before this one timed out, and the cluster still does not answer; nothing was applied";
+    }
+    if (c->timed_out && (err == RGKV_CANCELLED || err == RGKV_UNKNOWN)) {
+        err = RGKV_UNKNOWN;
+        why = "the cluster did not answer in time; the mount is still sending the written data";
     }
     note_timeout(c, err);
     int number = rgkv_err_errno(err == RGKV_VERSION ? RGKV_STALE : err); /* never EAGAIN for data */

@@ -75,6 +75,8 @@ struct call {
     bool ignores_handlers;         /* as on a disk, a signal that the caller is known to catch does not end it */
     bool fail_fast;                /* a call before it has just timed out (fail_fast.h); interrupt.c checks it */
     bool given_up;                 /* for that reason: EHOSTDOWN, or ETIMEDOUT if a change may be applied */
+    bool awaits_writes;            /* it has waited for accepted writes, which have no timeout of their own */
+    bool timed_out;                /* the mount's timeout has ended such a wait: ETIMEDOUT */
     uint64_t signalled_us;         /* since when a signal that asks to end is pending; 0: none is */
     struct call *prev, *next;      /* of all */
 };
@@ -93,7 +95,6 @@ void call_ask_about(struct call *c, const struct kv_request *q, uint64_t ino, ca
 void call_ask_node(struct call *c, const struct inode *n, const struct kv_request *q, call_done *done);
 /* The part of call_ask that adds the fence and sends. `q` must have its time. `ino` is the request's file, or 0. */
 void call_send(struct call *c, const struct kv_request *q, uint64_t ino, call_done *done);
-uint32_t call_format(const struct call *c);        /* of the cluster (base/format.h) */
 /* The same, but given up after so long, if that is before the timeout of the mount. */
 void call_ask_within(struct call *c, const struct client_request *q, uint64_t within_us, call_done *done);
 void call_ask_any(struct call *c, const struct client_request *q, call_done *done); /* admin, texts, views */
@@ -102,6 +103,10 @@ bool call_has_time(const struct call *c);          /* its timeout has not passed
 bool call_cluster_answers(const struct call *c);
 /* Ends the wait for a cluster that does not answer: EHOSTDOWN, or ETIMEDOUT if a change may be applied. */
 void call_give_up(struct call *c);
+/* Makes the call's requests outlast the mount's timeout. They still end if the cluster refuses the mount's key. */
+void call_outlast_timeout(struct call *c);
+/* Ends the calls with `awaits_writes` whose timeout has passed. Call it regularly while writes are buffered. */
+void calls_time_out(struct mount *m);
 /* Ends the wait: EINTR if surely nothing was applied, for programs call again then; else ETIMEDOUT. */
 void call_cancel(struct call *c);
 /* The same by an administrator: ECANCELED. */

@@ -3,6 +3,8 @@
 
 #include "fuse/core/call/call.h"
 
+#define TIMEOUT_GRACE_US 300000u /* A commit that has a timeout of its own ends first, and says more. */
+
 /* The group that holds the shard of the call's path. 0: no group does, the shard is moving, or the call has no key. */
 static uint64_t asked_group(const struct call *c)
 {
@@ -63,6 +65,23 @@ void calls_end(struct mount *m, bool (*judge)(struct call *c), void (*end)(struc
     }
     buf_release(&ids);
 }
+
+/* While the group answers, the writes may be waiting for the space of deleted data. */
+static bool is_overdue(struct call *c)
+{
+    uint64_t timeout_us = c->m->options->timeout_us, waited_us = mount_now_us(c->m) - c->since_us;
+    if (!c->req || !c->awaits_writes || !c->cancel || c->ticket || c->by_design || !timeout_us)
+        return false;
+    return waited_us >= timeout_us + TIMEOUT_GRACE_US + (call_cluster_answers(c) ? SPACE_WAIT_US : 0);
+}
+
+static void time_out(struct call *c)
+{
+    c->timed_out = true;
+    call_cancel(c);
+}
+
+void calls_time_out(struct mount *m) { calls_end(m, is_overdue, time_out); }
 
 static bool any(struct call *c) { return true; }
 void call_abort_all(struct mount *m) { calls_end(m, any, call_abort); }

@@ -28,7 +28,7 @@ static void cancelled(struct call *c) { end(c->waits, RGKV_CANCELLED); }
 
 void park(struct call *c, struct inode *n, park_over *over, call_then *then)
 {
-    if (over(c->m, n)) {
+    if (over(c, n)) {
         then(c, RGKV_OK, "");
         return;
     }
@@ -37,6 +37,7 @@ void park(struct call *c, struct inode *n, park_over *over, call_then *then)
     ASSERT(!c->cancel);
     c->cancel = cancelled;
     c->waits = p;
+    c->awaits_writes = true;
     DL_APPEND(c->m->parked, p);
 }
 
@@ -45,7 +46,7 @@ void park_check(struct mount *m)
 {
     struct parked *p = m->parked;
     while (p)
-        if (p->over(m, p->node)) {
+        if (p->over(p->call, p->node)) {
             end(p, RGKV_OK);
             p = m->parked;
         } else

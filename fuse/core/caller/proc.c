@@ -12,7 +12,6 @@
 #include "fuse/core/caller/reader.h"
 #include "fuse/core/caller/record.h"
 
-#define DESCRIPTORS_PER_STEP 1024u /* The loop waits for a step. */
 #define RUNNING_TRIES 20u
 
 static uint64_t mask_of(const char *status, const char *field)
@@ -116,7 +115,7 @@ struct open_query {
     int process, access;
     dev_t device;
     uint64_t st_ino;
-    long position;
+    unsigned limit;
 };
 
 /* Small inode numbers occur on other file systems, too. */
@@ -145,8 +144,7 @@ static enum answer is_descriptor_of(const struct open_query *q, DIR *fds, const 
     return is;
 }
 
-/* `out` gets the position of the next step, if there is one. A position stands for a descriptor's number, so it is
- * valid in any stream. `fd` may be unreadable although `fdinfo` is not. */
+/* `fd` may be unreadable although `fdinfo` is not. */
 static enum answer search_descriptors(const void *arg, struct buf *out)
 {
     const struct open_query *q = arg;
@@ -155,28 +153,20 @@ static enum answer search_descriptors(const void *arg, struct buf *out)
         return ANSWER_UNKNOWN;
     enum answer found = ANSWER_NO;
     const struct dirent *d;
-    unsigned n = 0;
-    seekdir(all, q->position);
-    for (; n < DESCRIPTORS_PER_STEP && found == ANSWER_NO && (d = readdir(all)); n++)
+    for (unsigned n = 0; n < q->limit && found == ANSWER_NO && (d = readdir(all)); n++)
         if (d->d_name[0] != '.')
             found = is_descriptor_of(q, fds, d->d_name);
-    if (found == ANSWER_NO && n == DESCRIPTORS_PER_STEP) {
-        found = ANSWER_UNKNOWN;
-        buf_put_le64(out, (uint64_t)telldir(all));
-    }
     closedir(all);
     return found;
 }
 
-enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int access, long *position)
+enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int access, unsigned limit)
 {
     struct open_query q = {
-        .process = (int)process, .access = access, .device = device, .st_ino = st_ino, .position = *position};
-    struct buf next = {0};
-    enum answer found = reader_run(q.process, search_descriptors, bytes_of(&q, sizeof q), &next);
-    struct reader r = reader_of(buf_bytes(&next));
-    *position = (long)read_le64(&r);
-    buf_release(&next);
+        .process = (int)process, .access = access, .device = device, .st_ino = st_ino, .limit = limit};
+    struct buf unused = {0};
+    enum answer found = reader_run(q.process, search_descriptors, bytes_of(&q, sizeof q), &unused);
+    buf_release(&unused);
     return found;
 }
 

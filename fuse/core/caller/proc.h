@@ -33,10 +33,8 @@ struct task_call proc_call(const char *syscall); /* Pure: of a /proc/TID/syscall
 
 /* Pure: is a /proc/PID/fdinfo/N of the file with this st_ino, opened to read, write or both (O_ACCMODE)? */
 bool proc_opened(const char *fdinfo, uint64_t st_ino, int access);
-/* Does the process have such a descriptor of a file on `device`? One call searches 1,024 descriptors from
- * *position on, which is 0 at first. If more remain, the answer is unknown and *position is where the search goes on;
- * otherwise *position becomes 0. */
-enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int access, long *position);
+/* Does the process have such a descriptor of a file on `device`, among its lowest `limit` descriptors? */
+enum answer process_has_open(long process, dev_t device, uint64_t st_ino, int access, unsigned limit);
 /* Is it a child of `parent` that is neither in execve(2) nor at its end? */
 enum answer process_is_running_child(long process, long parent);
 enum answer process_shares_mounts(int process); /* Does it have this process's mount namespace and root? */

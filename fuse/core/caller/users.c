@@ -1,5 +1,8 @@
 #include "fuse/core/caller/users.h"
 
+#define SEARCHED_DESCRIPTORS 1024u
+#define SEARCHED_AT_CLOSE 128u /* Shells redirect to low descriptors, and each new empty file costs this search. */
+
 void users_set_writer(struct users *u, int tid)
 {
     if (u->writer != tid || !u->writer_process)
@@ -11,7 +14,8 @@ static bool is_same(long a, long b) { return believe(CALLER_IS_SAME_PROCESS, ans
 
 bool users_has_descriptor(struct users_file f, long process)
 {
-    return believe(CALLER_INHERITED_FILE, process_has_open(process, f.device, f.st_ino, f.access, &(long){0}));
+    return believe(CALLER_INHERITED_FILE,
+                   process_has_open(process, f.device, f.st_ino, f.access, SEARCHED_DESCRIPTORS));
 }
 
 /* dash opens the file of `command >file` itself, and the command inherits it. */
@@ -57,20 +61,18 @@ static bool still_open_without_proc(struct users *u, bool written, uint64_t file
     return true;
 }
 
-/* The kernel reports no dup(2), and releases a file only after the reply to its last close. So nothing but a search of
- * all descriptors proves that a close is the last one. */
+/* The kernel reports no dup(2), and releases a file only after the reply to its last close. So only a search for
+ * another descriptor shows that a close is not the last one. If the search misses it, the empty file is stored under a
+ * hold, and readers still wait for the write. */
 bool users_still_open(struct users *u, struct users_file f, bool written, int tid, struct task_status why,
-                      uint64_t files, long *position)
+                      uint64_t files)
 {
-    long next = *position;
-    *position = 0;
     if (!tid)
         return still_open_without_proc(u, written, files);
     if (believe(CALLER_EXECUTES, why.executes) || !users_include(u, f, tid))
         return true;
     if (believe(CALLER_EXITS, why.exits) || written)
         return false;
-    enum answer has_open = process_has_open(task_process(tid), f.device, f.st_ino, f.access, &next);
-    *position = next;
+    enum answer has_open = process_has_open(task_process(tid), f.device, f.st_ino, f.access, SEARCHED_AT_CLOSE);
     return believe(CALLER_KEEPS_FILE_OPEN, has_open);
 }

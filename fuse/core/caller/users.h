@@ -33,8 +33,8 @@ bool users_include(const struct users *u, struct users_file f, int user);
 long users_opener_process(struct users *u);
 /* Call it when the thread `tid` closes a descriptor of the table `files`. True if the writer may still have the file
  * open: a shell closes a descriptor before it writes, and a child closes inherited ones. `written`: data is buffered or
- * in flight. *position is 0 at first. If it is not 0 afterwards, the search is unfinished: call again with it. */
+ * in flight. */
 bool users_still_open(struct users *u, struct users_file f, bool written, int tid, struct task_status why,
-                      uint64_t files, long *position);
+                      uint64_t files);
 
 #endif

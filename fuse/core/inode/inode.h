@@ -79,6 +79,7 @@ struct inode {                 /* small: the kernel may know millions */
     bool nameless : 1;         /* the file is open, and has no name left in the store (open/held.h) */
     bool removed_here : 1;     /* the same, by a call of this mount: the kernel has no name for it either */
     bool joined : 1;           /* its creation has joined a file with other rights (open/race.h) */
+    bool has_hold : 1;         /* a handle of this mount holds the file (open/hold.h) */
     struct inode_locks locks;
     uint8_t write_loss;        /* an enum rgkv_err: why acknowledged writes were lost, until the writers close (open/commit.h) */
     uint32_t refs;

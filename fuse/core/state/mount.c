@@ -4,6 +4,12 @@
 
 #include "loop/clock.h"
 
+uint32_t mount_format(const struct mount *m)
+{
+    const struct ctrl_view *v = client_view(net_client_engine(m->client));
+    return v ? v->format : FORMAT_NONE;
+}
+
 uint64_t mount_now_us(const struct mount *m)
 {
     (void)m;

@@ -78,6 +78,7 @@ struct mount {
     bool stopping;
 };
 
+uint32_t mount_format(const struct mount *m);  /* of the cluster (base/format.h) */
 uint64_t mount_now_us(const struct mount *m);  /* monotonic */
 void mount_record(struct mount *m, const char *op, int number, const char *sentence); /* into /.ctrl/error, no path */
 uint64_t mount_boot_us(void);                  /* for the locker: it also runs while the machine is suspended */

@@ -15,6 +15,7 @@
 #include "fuse/shared/kernel/timeouts.h"
 #include "fuse/core/call/notifier.h"
 #include "fuse/virtual/snapshot/snapshot.h"
+#include "fuse/shared/open/commit_timer.h"
 #include "kv/lock/protocol.h"
 
 #define STEP_MS 1u
@@ -153,6 +154,8 @@ static void hand_over(struct handover *h, struct buf *why)
 static void await_quiet(struct handover *h)
 {
     struct buf why = {0};
+    if (stage_age_us(h) >= QUIET_US / 4) /* Until then the writers may finish their values. */
+        commit_end_holds(h->m);
     h->hooks.pause(h->m, !quiet_needs_requests(h->m));
     if (quiet_is_reached(h->m, stage_age_us(h) >= QUIET_US ? &why : NULL))
         hand_over(h, &why);

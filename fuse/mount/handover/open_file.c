@@ -3,6 +3,7 @@
 #include "fuse/mount/handover/state.h"
 
 #include "fuse/core/inode/creation.h"
+#include "fuse/shared/open/commit_timer.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/refused_pages.h"
 
@@ -65,11 +66,12 @@ static void pending_archive(struct archive *a, struct handle *h)
         ARCHIVE_PART(a, 2, multipart_archive, h->m, h->node, &b->upload);
     ARCHIVE_NUMBER(a, 3, b->since_us);
     ARCHIVE_NUMBER(a, 4, b->stamp);
-    ARCHIVE_NUMBER(a, 5, b->unlocked);
+    ARCHIVE_NUMBER(a, 5, b->published);
     ARCHIVE_PART(a, 6, deferred_archive, &b->deferred);
     ARCHIVE_NUMBER(a, 7, b->unanswered);
     ARCHIVE_PART(a, 8, mark_archive, &b->mark);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, b->growth_bytes);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 2, b->accepted);
 }
 
 static void dirty_archive(struct archive *a, struct dirty *d)
@@ -82,6 +84,8 @@ static void dirty_archive(struct archive *a, struct dirty *d)
     ARCHIVE_NUMBER(a, 6, d->clear_suid);
     ARCHIVE_NUMBER(a, 7, d->mtime_ns);
     ARCHIVE_NUMBER(a, 8, d->touched_us);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, d->replaces);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, d->is_time_shown);
 }
 
 static void commit_archive(struct archive *a, struct handle *h)
@@ -218,7 +222,7 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
         return;
     if (!h)
         h = handle_new(m, n, &(struct fuse_file_info){.flags = flags}, &(struct fuse_ctx){0});
-    ASSERT(!h->released);
+    ASSERT(!h->released && h->hold.state == HOLD_NONE);
     ARCHIVE_NUMBER(a, 3, h->node_id);
     ARCHIVE_NUMBER(a, 4, h->is_creator);
     if (archive_number(a, 5, h->may_be_mapped))

@@ -8,7 +8,7 @@
 #include "fuse/shared/kernel/timeouts.h"
 #include "fuse/shared/lock/driver.h"
 #include "fuse/core/call/notifier.h"
-#include "fuse/shared/open/close_notice.h"
+#include "fuse/shared/open/handle.h"
 #include "fuse/mount/route/virtual_trees.h"
 
 static uint32_t opcode_of(struct bytes request) { return ((const struct fuse_in_header *)request.data)->opcode; }
@@ -35,7 +35,7 @@ static bool can_be_repeated(const struct call *c)
 bool quiet_needs_requests(const struct mount *m)
 {
     return notifier_is_busy(m->notifier) || timeouts_are_notifying(m) || inotify_is_replaying(m) ||
-           readers_are_blocked();
+           readers_are_blocked() || m->shared->holds;
 }
 
 bool quiet_is_reached(const struct mount *m, struct buf *why)

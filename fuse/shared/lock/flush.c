@@ -93,7 +93,7 @@ static void include_values(struct mount *m, int tid)
 {
     for (struct handle *h = m->shared->dirty; h; h = h->dirty.next)
         if (handle_has_pending(h) && !handle_is_visible(h) && (tid ? handle_written_by(h, tid) : !h->users.writer))
-            h->pending.unlocked = true;
+            h->pending.published = true;
 }
 
 void lock_flush_note_holder(struct handle *locked, int tid)

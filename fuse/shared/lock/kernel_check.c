@@ -249,7 +249,7 @@ static void commit_buffers(struct call *call, enum rgkv_err err, const char *why
     if (err == RGKV_CANCELLED)
         check_fail(c, err);
     else if (writer)
-        commit_await(writer, call, commit_buffers);
+        commit_settle(writer, call, commit_buffers);
     else
         call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, compared);
 }

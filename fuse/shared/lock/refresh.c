@@ -212,7 +212,7 @@ static void publish_values(struct mount *m, int tid)
 {
     for (struct handle *h = m->shared->dirty, *next; h; h = next) {
         next = h->dirty.next;
-        if (h->pending.unlocked && handle_has_pending(h) && !h->commit.failed && !handle_written_by(h, tid))
+        if (h->pending.published && handle_has_pending(h) && !h->commit.failed && !handle_written_by(h, tid))
             commit_soon(h);
     }
 }

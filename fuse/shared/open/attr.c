@@ -4,6 +4,7 @@
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/state.h"
 #include "kv/mode.h"
+#include "kv/parent_time.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/lineage.h"
 
@@ -65,13 +66,20 @@ void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, en
     attr_seen(m, n, &r->attr);
 }
 
-static const struct handle *writer_of(const struct inode *n, int tid)
+/* Returns the handle whose changes a stat through the node id shows, or NULL. A hidden value shows only through its
+ * writer's id, because the readers of the old value need the old size (version.h). */
+static struct handle *writer_of(const struct inode *n, uint64_t node_id)
 {
-    const struct handle *h;
-    for (h = n->dirty; h; h = h->dirty.node_next)
-        if (handle_is_dirty(h) && !h->commit.failed && handle_used_by(h, tid))
+    struct handle *newest = NULL;
+    for (struct handle *h = n->dirty; h; h = h->dirty.node_next) {
+        if (!handle_is_dirty(h) || h->commit.failed)
+            continue;
+        if (handle_hides_value(h) && h->node_id == node_id)
             return h;
-    return NULL;
+        if (!handle_hides_value(h) && (!newest || h->dirty.mtime_ns > newest->dirty.mtime_ns))
+            newest = h;
+    }
+    return newest;
 }
 
 /* Returns the size of the stored file `a` with all acknowledged changes in place, whichever process has made them. The
@@ -101,25 +109,28 @@ static struct kv_attr created_attr(const struct handle *h)
 /* Advances the directory's times as if its buffered creations were stored. A listing first stores the creations that it
  * must show, and each of them changes the directory's times. tar(1) fails if the times change while it lists, so the
  * new times are shown beforehand. */
-static void add_buffered_creations(const struct mount *m, const struct inode *dir, int tid, struct kv_attr *shown)
+static void add_buffered_creations(const struct mount *m, const struct inode *dir, struct kv_attr *shown)
 {
     unsigned n = 0;
-    int64_t newest_ns = 0;
-    for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next)
-        if (h->dirty.created && !h->commit.failed && inode_parent(h->node) == dir &&
-            (!h->pending.buffer.written || handle_used_by(h, tid))) {
-            newest_ns = MAX(newest_ns, h->dirty.mtime_ns);
-            n++;
-        }
+    int64_t newest_ns = 0, ctime_ns = shown->ctime_ns;
+    for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next) {
+        if (!h->dirty.created || h->commit.failed || inode_parent(h->node) != dir)
+            continue;
+        int64_t created_ns = (int64_t)h->opened.wall_ns;
+        bool may_be_stored = handle_committing(h) || mount_format(m) < FORMAT_HOLDS;
+        ctime_ns = may_be_stored ? MAX(ctime_ns, created_ns) : kv_parent_time_ns(ctime_ns, created_ns);
+        newest_ns = MAX(newest_ns, created_ns);
+        n++;
+    }
     if (n && inode_is_top(dir))
         *shown = root_attr_after(m->root, n, newest_ns);
-    else if (newest_ns > shown->ctime_ns)
-        shown->mtime_ns = shown->ctime_ns = newest_ns;
+    else if (ctime_ns != shown->ctime_ns)
+        shown->mtime_ns = shown->ctime_ns = ctime_ns;
 }
 
-bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st)
+bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, uint64_t node_id, struct stat *ret_st)
 {
-    const struct handle *h = a ? writer_of(n, tid) : lost_creation(n) ? NULL : handle_creating(n);
+    struct handle *h = a ? writer_of(n, node_id) : lost_creation(n) ? NULL : handle_creating(n);
     if (!a && !h)
         return false;
     struct kv_attr shown = a ? *a : created_attr(h);
@@ -131,7 +142,7 @@ bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *
     if (h) {
         allocated = dirty_allocated(h, allocated) + (a ? write_buffer_appended(dirty_oldest_buffer(h), a) : 0);
         shown.size = MAX(dirty_size(h, shown.size), a ? write_buffer_appended(dirty_oldest_buffer(h), a) : 0);
-        shown.mtime_ns = shown.ctime_ns = MAX(h->dirty.mtime_ns, shown.mtime_ns);
+        shown.mtime_ns = shown.ctime_ns = MAX(dirty_show_time(h), shown.mtime_ns);
         if (a && h->dirty.clear_suid)
             shown.mode = kv_attr_mode_cleared(&shown);
         dirty_apply_attrs(h, &shown);
@@ -139,7 +150,7 @@ bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *
             shown.mode &= ~(uint32_t)(S_IRWXG | S_IRWXO);
     }
     if (shown.type == KV_DIR)
-        add_buffered_creations(m, n, tid, &shown);
+        add_buffered_creations(m, n, &shown);
     shown.hole_bytes = shown.size - MIN(shown.size, allocated);
     attr_stat(m, &shown, n, ret_st);
     return true;

@@ -13,9 +13,9 @@ void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a);
 enum attr_change { ATTR_REPLACED, ATTR_IN_PLACE, ATTR_APPENDED };
 void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, enum attr_change how);
 bool attr_whole(const struct kv_attr *a);          /* not such a short answer */
-/* What thread `tid` sees of the node: the store's attributes `a` (NULL: the store has no such key), with what is buffered here on top:
- * a creation and changes in place for everybody on this mount, a replacement for its writer. false: there is no such file. */
-bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, int tid, struct stat *ret_st);
+/* What a stat through `node_id` shows: the store's attributes `a` (NULL: the store has no such key), with what is
+ * buffered here on top. False: there is no such file. */
+bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, uint64_t node_id, struct stat *ret_st);
 /* Of a file that is gone: as last seen, with no links. false: nothing is known of it. */
 bool attr_detached(const struct mount *m, const struct inode *n, struct stat *ret_st);
 /* What is made in a directory with the set-group-ID bit has the directory's group, and a directory there the bit. */

@@ -5,100 +5,19 @@
 #include "fuse/core/call/park.h"
 #include "fuse/core/call/sleep.h"
 #include "fuse/shared/open/attr.h"
+#include "fuse/shared/open/commit_wait.h"
 #include "fuse/shared/open/handle.h"
+#include "fuse/shared/open/margins.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/race.h"
 
-#define IDLE_US 1000000u
-#define IDLE_CHECK_MS 200u
 #define FILE_GONE "the file was removed or replaced elsewhere"
-
-enum wait_kind { WAIT_OWN, WAIT_CHANGE, WAIT_OTHER, WAIT_BRIEF }; /* In the order of the functions in commit.h. */
-
-struct commit_wait {
-    struct handle *h;
-    struct call *call;
-    call_then *then;
-    bool in_flight; /* In commit.waiting; else in commit.queued. */
-    enum wait_kind kind;
-    void (*cancel_before)(struct call *c);
-    struct commit_wait *prev, *next;
-};
 
 /* The background call that carries a commit. */
 struct commit_call {
     struct call call;
     struct handle *h;
 };
-
-/* ---- waiting ---- */
-
-static struct commit_wait **list_of(struct commit_wait *w)
-{
-    return w->in_flight ? &w->h->commit.waiting : &w->h->commit.queued;
-}
-
-static void wait_end(struct commit_wait *w, enum rgkv_err err, const char *why)
-{
-    struct call *c = w->call;
-    call_then *then = w->then;
-    DL_DELETE(*list_of(w), w);
-    c->cancel = w->cancel_before;
-    c->waits = NULL;
-    mem_free(w);
-    then(c, err, why);
-}
-
-/* Ends the wait of an interrupted call. The commit continues, since it may carry acknowledged writes. A change that
- * cannot be undone must not be repeated, so it does not get EINTR. */
-static void wait_cancel(struct call *c)
-{
-    struct commit_wait *w = c->waits;
-    if (w->kind == WAIT_CHANGE && (w->in_flight || w->h->pending.unanswered != 1)) {
-        wait_end(w, RGKV_UNKNOWN, "interrupted; the change may or may not be applied");
-        return;
-    }
-    if (w->kind == WAIT_CHANGE)
-        batch_undo(&w->h->pending);
-    wait_end(w, RGKV_CANCELLED, rgkv_err_sentence(RGKV_CANCELLED));
-}
-
-static void wait_add(struct handle *h, struct call *c, call_then *then, bool in_flight, enum wait_kind kind)
-{
-    struct commit_wait *w = mem_zalloc(sizeof *w);
-    *w = (struct commit_wait){
-        .h = h, .call = c, .then = then, .in_flight = in_flight, .kind = kind, .cancel_before = c->cancel};
-    if (!c->node)
-        call_node(c, h->node);
-    c->cancel = wait_cancel;
-    c->waits = w;
-    DL_APPEND(*list_of(w), w);
-}
-
-static void wait_end_all(struct handle *h, bool in_flight, enum rgkv_err err, const char *why)
-{
-    struct commit_wait **list = in_flight ? &h->commit.waiting : &h->commit.queued;
-    while (*list)
-        wait_end(*list, err, why);
-}
-
-/* Ends the waits that `matches` selects. A woken call may change the list, so the search restarts after each. */
-static void wait_end_each(struct commit_wait **list, bool (*matches)(const struct commit_wait *w), enum rgkv_err err,
-                          const char *why)
-{
-    for (struct commit_wait *w = *list; w;) {
-        bool ends = matches(w);
-        if (ends)
-            wait_end(w, err, why);
-        w = ends ? *list : w->next;
-    }
-}
-
-static bool has_change(const struct commit_wait *w) { return w->kind == WAIT_CHANGE; }
-static bool avoids_stall(const struct commit_wait *w)
-{
-    return w->kind == WAIT_BRIEF || w->call->changes || w->call->renames;
-}
 
 /* ---- committing ---- */
 
@@ -107,57 +26,57 @@ static bool is_in_place(const struct handle *h)
     return (!h->commit.batch.buffer.whole && !h->commit.batch.upload) || handle_updates(h);
 }
 
+/* The writer is gone, so its late writes must not go into newer contents. A fresh value has a condition of its own. */
+static bool is_late(const struct handle *h) { return h->commit.stall && h->released && !h->commit.batch.buffer.fresh; }
+
 static void commit_request(struct handle *h, struct kv_request *ret_q)
 {
+    struct batch *b = &h->commit.batch;
+    bool has_holds = mount_format(h->m) >= FORMAT_HOLDS;
     *ret_q = (struct kv_request){.mode = h->dirty.mode,
                                  .uid = h->dirty.uid,
                                  .gid = h->dirty.gid,
-                                 .now_ns = h->dirty.mtime_ns};
+                                 .now_ns = h->commit.stall ? mount_wall_ns() : h->dirty.mtime_ns,
+                                 .hold = h->hold.number,
+                                 .asks_margin = true};
     if (h->dirty.clear_suid)
         ret_q->flags |= KV_CLEAR_SUID;
     if (is_in_place(h))
         ret_q->flags |= KV_BASE_BEFORE;
-    if (h->commit.batch.upload) {
-        multipart_request(h->commit.batch.upload, ret_q);
-        write_buffer_condition(&h->commit.batch.buffer, ret_q);
+    if (b->upload) {
+        multipart_request(b->upload, ret_q);
+        write_buffer_condition(&b->buffer, ret_q);
     } else
-        write_buffer_request(&h->commit.batch.buffer, ret_q);
-    if (write_buffer_has_gaps(&h->commit.batch.buffer))
+        write_buffer_request(&b->buffer, ret_q);
+    if (write_buffer_has_gaps(&b->buffer))
         ret_q->flags |= KV_PUNCH;
-    ret_q->asks_margin = true;
-    ret_q->acknowledged = ret_q->op == KV_PATCH && !h->commit.batch.unanswered;
-    if (h->commit.stall && h->released) { /* The writer is gone, so its late writes must not go into newer contents. */
+    ret_q->acknowledged = batch_may_overdraw(b) && (ret_q->op == KV_PATCH || has_holds);
+    if (ret_q->op == KV_PUT && !h->node->ino && has_holds)
+        ret_q->parent_ns = h->dirty.parent_ns && !h->commit.stall ? h->dirty.parent_ns : mount_wall_ns();
+    if (is_late(h)) {
         ret_q->flags |= KV_IF_VERSION;
-        ret_q->version = h->commit.stalled_version;
+        ret_q->version = h->commit.stalled.version;
     }
-    deferred_request(&h->commit.batch.deferred, ret_q);
+    deferred_request(&b->deferred, ret_q);
     ret_q->flags |= close_notice_commit_flag(&h->notice, !handle_has_pending(h));
 }
 
 /* `r` is NULL if nothing had to be sent. */
 static void commit_succeeded(struct handle *h, const struct kv_reply *r)
 {
+    bool value_follows = write_buffer_is_value(&h->pending.buffer); /* Only its creation was sent. */
     attr_changed(h->m, h->node, r, is_in_place(h) ? ATTR_IN_PLACE : ATTR_REPLACED);
     write_buffer_release(&h->commit.batch.buffer);
     if (h->commit.batch.upload)
         multipart_free(h->commit.batch.upload);
     h->commit.batch.upload = NULL;
-    h->dirty.empty = r && r->has_attr && !r->attr.size; /* A file that was only created still has no value. */
+    h->dirty.empty = !value_follows && r && r->has_attr && !r->attr.size; /* The file still has no value. */
     h->dirty.created = false;
-    if (handle_is_rdwr(h))
+    if (handle_is_rdwr(h) && !value_follows)
         h->flags &= ~O_TRUNC;  /* The value exists now, and further writes change it. */
     pin_drop(&h->version.pin); /* The handle reads its own writes. */
+    hold_replied(h, false);
 }
-
-static bool owned(const struct commit_wait *list)
-{
-    while (list && list->kind != WAIT_OWN && list->kind != WAIT_CHANGE)
-        list = list->next;
-    return list != NULL;
-}
-
-/* True if no waiter would report a failure to the writer. */
-static bool writer_is_absent(const struct handle *h) { return !owned(h->commit.waiting) && !owned(h->commit.queued); }
 
 static void drop_pending(struct handle *h)
 {
@@ -182,16 +101,19 @@ void commit_note_loss(struct inode *n, enum rgkv_err err)
         n->write_loss = invites_retry ? RGKV_IO : err;
 }
 
-/* Returns the failed value to the pending batch, which is empty: no change is buffered behind a value in flight. */
+/* Returns the failed value to the pending batch. If that is not empty, only the value's creation has failed. */
 static void value_failed(struct handle *h, enum rgkv_err err)
 {
-    ASSERT(!handle_has_pending(h));
-    write_buffer_release(&h->pending.buffer);
-    h->pending = h->commit.batch;
+    if (handle_has_pending(h)) {
+        write_buffer_release(&h->commit.batch.buffer);
+    } else {
+        write_buffer_release(&h->pending.buffer);
+        h->pending = h->commit.batch;
+    }
     h->commit.batch = (struct batch){0};
     bool was_visible = !handle_hides_value(h) && !dirty_only_creates(h);
     h->commit.failed = err;
-    h->commit.reported = !writer_is_absent(h);
+    h->commit.reported = !waits_omit_writer(h);
     if (err != RGKV_FENCED)
         return;
     if (was_visible) /* A hidden replacement concerns only its own descriptor. */
@@ -199,26 +121,36 @@ static void value_failed(struct handle *h, enum rgkv_err err)
     commit_discard_value(h);
 }
 
-/* Drops both batches. A later attempt could overwrite what another writer has stored meanwhile. */
+/* Drops both batches, because a later attempt could overwrite what another writer has stored meanwhile. But a commit
+ * that has timed out had no accepted writes, and those behind it stay. */
 static void patch_failed(struct handle *h, enum rgkv_err err)
 {
-    if (!write_buffer_empty(&h->commit.batch.buffer) || handle_has_pending(h))
-        commit_note_loss(h->node, err);
+    bool has_lost = !write_buffer_empty(&h->commit.batch.buffer);
     write_buffer_release(&h->commit.batch.buffer);
+    if (!has_lost && handle_has_pending(h) && (err == RGKV_UNREACHABLE || err == RGKV_UNKNOWN))
+        return;
+    if (has_lost || handle_has_pending(h))
+        commit_note_loss(h->node, err);
     drop_pending(h);
 }
 
 static void commit_failed(struct handle *h, enum rgkv_err err)
 {
+    struct batch *b = &h->commit.batch;
+    bool is_ftruncate =
+        b->unanswered && b->buffer.whole && !b->buffer.written && !h->dirty.created && !(h->flags & O_TRUNC);
     h->m->stats.commit_failures++;
-    batch_undo(&h->commit.batch);
+    if (is_ftruncate) /* The call gets the error, so no later write may empty the file. */
+        write_buffer_release(&b->buffer);
+    batch_undo(b);
     batch_undo(&h->pending); /* The queued calls get the same error. */
-    if (write_buffer_is_value(&h->commit.batch.buffer))
+    if (write_buffer_is_value(&b->buffer))
         value_failed(h, err);
     else
         patch_failed(h, err);
 }
 
+static void advance_hold(struct handle *h);
 static void commit_start(struct handle *h);
 
 static void wake_waiters(struct handle *h, enum rgkv_err err, const char *why)
@@ -231,9 +163,13 @@ static void wake_waiters(struct handle *h, enum rgkv_err err, const char *why)
     h->commit.waking = false;
     if (err && h->released)
         write_buffer_release(&h->pending.buffer);
+    if (err)
+        commit_end_hold(h);
+    else
+        advance_hold(h);
     if (!err && !handle_committing(h) && handle_has_pending(h) && (h->commit.queued || h->released)) {
         commit_start(h);
-    } else if (!handle_committing(h)) /* The file was unlinked here, so nothing is left to wait for. */
+    } else if (!handle_committing(h) && !dirty_is_blocked(h)) /* The file was unlinked here: nothing is left. */
         wait_end_all(h, false, err, why);
     struct mount *m = h->m;
     handle_unref(h);
@@ -265,7 +201,7 @@ static void send_request(struct call *c, enum rgkv_err err, const char *why);
 static void commit_finish(struct handle *h, enum rgkv_err err, const char *why, const struct kv_reply *r)
 {
     struct call *c = h->commit.call;
-    if (err && writer_is_absent(h))
+    if (err && waits_omit_writer(h))
         call_record(c, rgkv_err_errno(err), why);
     h->commit.call = NULL;
     h->commit.stall = RGKV_OK;
@@ -310,92 +246,138 @@ static void reconcile(struct call *c)
                   reconcile_done);
 }
 
-/* True if the acknowledged part of the batch in flight is stored even if the unanswered changes are refused. Besides
- * writes in place, that holds for an ftruncate to 0 with O_RDWR, which all programs of this mount may have seen. */
-static bool survives_refusal(const struct handle *h)
-{
-    const struct batch *b = &h->commit.batch;
-    if (!write_buffer_is_value(&b->buffer))
-        return b->unanswered || b->buffer.resized;
-    return b->unanswered && handle_updates(h) && !b->mark.written && !b->upload;
-}
-
 /* Passes a lack of space to the calls whose changes are in flight, and commits the rest of the batch without them. */
 static void refuse_changes(struct handle *h, enum rgkv_err err, const char *why)
 {
     h->m->stats.commit_failures++;
     batch_undo(&h->commit.batch);
-    wait_end_each(&h->commit.waiting, has_change, err, why);
+    wait_end_each(&h->commit.waiting, wait_has_change, err, why);
     if (write_buffer_empty(&h->commit.batch.buffer))
         commit_finish(h, RGKV_OK, "", NULL);
     else
         send_request(h->commit.call, RGKV_OK, "");
 }
 
+static void send_pieces(struct handle *h);
+
 /* Sends a stalled commit again. If the file is unlinked and closed, drops the writes instead, to free its space. */
 static void stall_retry(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *h = ((struct commit_call *)c)->h;
     if (h->node->nameless && h->released && h->node->handles == h && !h->node_next)
-        commit_finish(h, RGKV_OK, "", NULL);
+        commit_finish(h, h->commit.batch.upload ? RGKV_STALE : RGKV_OK, FILE_GONE, NULL);
+    else if (err)
+        commit_finish(h, err, why, NULL);
     else
-        send_request(c, err, why);
+        send_pieces(h);
 }
 
-/* Makes acknowledged writes wait for space, and wakes the calls that must not wait with them. */
+static void restart_timeouts(const struct commit_wait *list)
+{
+    for (; list; list = list->next)
+        list->call->since_us = mount_now_us(list->call->m);
+}
+
+/* Makes accepted writes wait for space, and wakes the calls that must not wait with them. */
 static void stall(struct handle *h, enum rgkv_err err, const char *why)
 {
     if (!h->commit.stall)
         call_record(h->commit.call, rgkv_err_errno(err), "buffered writes wait until there is free space");
     if (!h->commit.stall || !h->released)
-        h->commit.stalled_version = h->node->last.version;
+        h->commit.stalled = (struct stalled_file){h->node->last.version, h->node->last.size};
     h->commit.stall = err;
-    h->dirty.created = false; /* A Patch is for a file that the store has. */
+    h->dirty.created &= write_buffer_is_value(&h->commit.batch.buffer); /* A Patch is for a file that the store has. */
     call_sleep(h->commit.call, SPACE_RETRY_MS, stall_retry);
     batch_undo(&h->pending);
-    wait_end_each(&h->commit.waiting, avoids_stall, err, why);
-    wait_end_each(&h->commit.queued, avoids_stall, err, why);
+    restart_timeouts(h->commit.waiting);
+    restart_timeouts(h->commit.queued);
+    handle_ref(h);
+    wait_end_each(&h->commit.waiting, wait_avoids_stall, err, why);
+    wait_end_each(&h->commit.queued, wait_avoids_stall, err, why);
+    commit_end_hold(h);
     park_check(h->m);
+    handle_unref(h);
+}
+
+/* Handles every refusal of the batch in flight, or of one of its pieces. */
+static void commit_refused(struct handle *h, enum rgkv_err err, const char *why)
+{
+    const struct batch *b = &h->commit.batch;
+    bool may_retry = is_lack_of_space(err) && !(b->upload && multipart_failed(b->upload));
+    switch (may_retry ? batch_space_remedy(b) : SPACE_FAIL) {
+    case SPACE_UNDO:
+        refuse_changes(h, err, why);
+        break;
+    case SPACE_WAIT:
+        stall(h, err, why);
+        break;
+    case SPACE_FAIL:
+        commit_finish(h, err, why, NULL);
+        break;
+    }
+}
+
+/* The file's version has changed while late writes waited. They are still due if only its attributes have changed. */
+static void late_compared(struct call *c, const struct client_effect *e)
+{
+    struct handle *h = ((struct commit_call *)c)->h;
+    struct stalled_file *was = &h->commit.stalled;
+    if (e->err || e->reply->attr.base > was->version || e->reply->attr.size != was->size) {
+        commit_finish(h, RGKV_STALE, FILE_GONE, NULL);
+        return;
+    }
+    was->version = e->reply->attr.version;
+    send_request(c, RGKV_OK, "");
+}
+
+/* Returns true if the reply makes the commit send another request first. */
+static bool goes_on(struct handle *h, const struct client_effect *e)
+{
+    struct call *c = h->commit.call;
+    const struct batch *b = &h->commit.batch;
+    if (race_retries(c, h->node, e, send_request))
+        return true;
+    if (held_retries(c, h->node, e) || (e->err == RGKV_STALE && b->upload && multipart_recount(b->upload)))
+        send_request(c, RGKV_OK, "");
+    else if (e->err == RGKV_VERSION && is_late(h))
+        call_ask_node(c, h->node, &(struct kv_request){.op = KV_STAT}, late_compared);
+    else if (e->err == RGKV_VERSION && b->buffer.whole && !b->buffer.fresh)
+        reconcile(c);
+    else
+        return false;
+    return true;
 }
 
 static void commit_done(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
-    struct multipart *upload = h->commit.batch.upload;
-    if (race_retries(c, h->node, e, send_request))
+    const struct batch *b = &h->commit.batch;
+    if (goes_on(h, e))
         return;
-    if (held_retries(c, h->node, e) || (e->err == RGKV_STALE && upload && multipart_recount(upload))) {
-        send_request(c, RGKV_OK, "");
-        return;
-    }
-    if (e->err == RGKV_VERSION && h->commit.batch.buffer.whole && !h->commit.batch.buffer.fresh) {
-        reconcile(c);
-        return;
-    }
     h->margin = (struct margin){e->err ? 0 : e->reply->margin_bytes, mount_now_us(h->m)};
-    if (!e->err)
+    margins_note(h->m, h->node, e);
+    if (!e->err) {
         close_notice_stored(&h->notice, c, h->node, e->reply);
+        hold_replied(h, b->unanswered && b->buffer.written && !e->request->fence.len);
+    }
     bool again = retry_as_patch(h, e->err);
-    bool creates = !h->node->ino && !inode_name_is_stale(h->node) && h->commit.batch.buffer.whole;
+    bool creates = !h->node->ino && !inode_name_is_stale(h->node) && b->buffer.whole;
     bool gone = e->err == RGKV_NOT_FOUND && !creates; /* A creation can miss only its directory. */
     bool beaten = e->err == RGKV_VERSION; /* Another mount has begun the value, or changed the file, first. */
-    enum rgkv_err err = gone || beaten ? RGKV_STALE : e->err;
-    if (again && !write_buffer_empty(&h->commit.batch.buffer)) {
+    if (again && !write_buffer_empty(&b->buffer)) {
         h->commit.call = NULL;
         call_end(c);
         commit_send(h);
         return;
     }
     /* A creation without writes loses nothing if another mount has created the file and removed it again. */
-    bool needless = again || (gone && write_buffer_only_creates(&h->commit.batch.buffer));
-    const char *cause = e->err == RGKV_STALE && upload ? MULTIPART_GONE : e->why;
+    bool needless = again || (gone && write_buffer_only_creates(&b->buffer));
+    const char *cause = e->err == RGKV_STALE && b->upload ? MULTIPART_GONE : e->why;
     char *why = mem_strdup(gone || beaten ? FILE_GONE : cause); /* A waiter's request would free the effect. */
-    if (is_lack_of_space(err) && survives_refusal(h))
-        refuse_changes(h, err, why);
-    else if (is_lack_of_space(err) && !write_buffer_is_value(&h->commit.batch.buffer))
-        stall(h, err, why);
+    if (e->err && !needless)
+        commit_refused(h, gone || beaten ? RGKV_STALE : e->err, why);
     else
-        commit_finish(h, needless ? RGKV_OK : err, why, needless ? NULL : e->reply);
+        commit_finish(h, RGKV_OK, why, needless ? NULL : e->reply);
     mem_free(why);
 }
 
@@ -415,10 +397,12 @@ static void send_request(struct call *c, enum rgkv_err err, const char *why)
     struct handle *h = ((struct commit_call *)c)->h;
     struct kv_request q;
     if (err) {
-        commit_finish(h, err, why, NULL);
+        commit_refused(h, err, why);
         return;
     }
     commit_request(h, &q);
+    if (batch_outlasts_timeout(&h->commit.batch))
+        call_outlast_timeout(c);
     c->skips_space_wait = q.n_ranges > 0;           /* A refused write is retried separately, and waits there. */
     c->since_us = mount_now_us(h->m);               /* The pieces had timeouts of their own. */
     if (q.op == KV_PATCH && q.set & KV_SET_ATIME) { /* A Put has lost its race, and a Patch has no room for an atime. */
@@ -428,34 +412,45 @@ static void send_request(struct call *c, enum rgkv_err err, const char *why)
         call_ask_node(c, h->node, &q, commit_done);
 }
 
+static void send_pieces(struct handle *h)
+{
+    struct multipart *upload = h->commit.batch.upload;
+    if (!upload) {
+        send_request(h->commit.call, RGKV_OK, "");
+        return;
+    }
+    multipart_retry(upload);
+    multipart_wait(upload, true, h->commit.call, send_request);
+}
+
 static void commit_send(struct handle *h)
 {
     struct commit_call *c = call_begin(h->m, NULL, h->released ? "release" : "commit", sizeof *c);
+    struct batch *b = &h->commit.batch;
     c->h = h;
-    c->call.stamp = h->commit.batch.stamp;
+    c->call.stamp = b->stamp;
     c->call.opened = h->opened;
     call_node(&c->call, h->node);
     h->commit.call = &c->call;
     dirty_update_lists(h);
-    if (!h->commit.batch.upload) {
-        send_request(h->commit.call, RGKV_OK, "");
-        return;
-    }
-    multipart_add(h->commit.batch.upload, &h->commit.batch.buffer);
-    multipart_wait(h->commit.batch.upload, true, h->commit.call, send_request);
+    if (b->upload)
+        multipart_add(b->upload, &b->buffer, batch_may_overdraw(b));
+    send_pieces(h);
 }
 
-static void commit_start(struct handle *h)
+/* True if the batch in flight is a new value to which its writer may still add. */
+static bool opens_hold(const struct handle *h)
 {
-    if (dirty_is_blocked(h))
-        return; /* writeback_unblock starts it. */
-    if (h->commit.waking)
-        return; /* wake_waiters starts it when it is done. */
-    ASSERT(!handle_committing(h) && handle_has_pending(h));
+    const struct batch *b = &h->commit.batch;
+    return write_buffer_is_value(&b->buffer) && !b->published && !h->released && !h->node->has_hold &&
+           hold_suits(h->m, h->flags);
+}
+
+/* Sends commit.batch. The queued calls now wait for that. */
+static void commit_launch(struct handle *h)
+{
     h->m->stats.commits++;
     h->commit.failed = RGKV_OK; /* This is the retry. */
-    h->commit.batch = h->pending;
-    h->pending = (struct batch){0};
     h->commit.waiting = h->commit.queued;
     h->commit.queued = NULL;
     struct commit_wait *w;
@@ -464,38 +459,173 @@ static void commit_start(struct handle *h)
     if (h->node->orphan) { /* The file was unlinked here, and exists only in memory. */
         enum rgkv_err err = h->commit.batch.upload ? RGKV_TOO_LARGE : orphan_apply(h->node, &h->commit.batch.buffer);
         commit_ended(h, err, rgkv_err_sentence(err), NULL);
-    } else {
-        h->m->shared->background += 1;
-        commit_send(h);
+        return;
     }
+    if (opens_hold(h))
+        hold_begin(h, net_client_hold_begin(h->m->client));
+    h->m->shared->background += 1;
+    commit_send(h);
+}
+
+/* Stores the empty file, and leaves its written value pending. */
+static void start_creation(struct handle *h, bool published)
+{
+    const struct batch *value = &h->pending;
+    h->commit.batch = (struct batch){.since_us = value->since_us,
+                                     .stamp = value->stamp,
+                                     .published = published,
+                                     .accepted = value->accepted};
+    write_buffer_create(&h->commit.batch.buffer, false);
+    commit_launch(h);
+}
+
+static bool needs_only_creation(const struct handle *h)
+{
+    const struct commit_wait *w = h->commit.queued;
+    while (w && w->only_creation)
+        w = w->next;
+    return h->commit.queued && !w && h->dirty.created && handle_is_hidden(h) && h->pending.buffer.written;
+}
+
+/* writeback_unblock, the end of a hold, or wake_waiters starts a commit that may not start now. */
+static bool may_start(const struct handle *h) { return !dirty_is_blocked(h) && !h->commit.waking; }
+
+static void commit_start(struct handle *h)
+{
+    if (!may_start(h))
+        return;
+    ASSERT(!handle_committing(h) && handle_has_pending(h));
+    if (needs_only_creation(h)) {
+        start_creation(h, false);
+        return;
+    }
+    dirty_fix_time(h);
+    h->commit.batch = h->pending;
+    h->pending = (struct batch){0};
+    commit_launch(h);
+}
+
+/* ---- holds ---- */
+
+static struct handle *resumable_sibling(const struct handle *h)
+{
+    for (struct handle *s = h->node->dirty; s; s = s->dirty.node_next) {
+        bool is_due = s->commit.queued || s->released || (dirty_defers(s) && s->m->options->commit != COMMIT_CLOSE);
+        if (s != h && is_due && handle_has_pending(s) && !handle_committing(s) && !s->commit.failed && may_start(s))
+            return s;
+    }
+    return NULL;
+}
+
+/* Finishes an ending hold once the rest of its value is stored. A stall would outlast the hold at the nodes. */
+static void advance_hold(struct handle *h)
+{
+    bool is_sending = handle_committing(h) && h->commit.batch.ends_hold;
+    bool has_rest = handle_has_pending(h) && h->pending.ends_hold && !h->commit.failed;
+    if (h->hold.state != HOLD_ENDING)
+        return;
+    if ((is_sending || has_rest) && !h->commit.stall) {
+        commit_soon(h);
+        return;
+    }
+    handle_ref(h);
+    hold_finish(h);
+    for (struct handle *s; (s = resumable_sibling(h));)
+        commit_start(s);
+    park_check(h->m);
+    handle_unref(h);
+}
+
+void commit_end_hold(struct handle *h)
+{
+    if (h->hold.state == HOLD_OPEN) {
+        h->hold.state = HOLD_ENDING;
+        h->commit.batch.ends_hold = true;
+        h->pending.ends_hold = !handle_is_hidden(h);
+    }
+    advance_hold(h);
+}
+
+void commit_publish(struct handle *h)
+{
+    h->pending.published = true;
+    commit_end_hold(h);
+}
+
+/* True if the holder could not finish while the call waits for it: the call is its own, or has the kernel's lock. */
+static bool blocks_holder(const struct handle *h, const struct call *c)
+{
+    const struct handle *holder = hold_of(h->node);
+    return handle_is_of_thread(holder, c) || c->renames || (c->changes && h->node_id == holder->node_id);
+}
+
+/* ---- waiting ---- */
+
+static void wait_begin(struct commit_wait *w)
+{
+    struct handle *h = w->h;
+    if (h->commit.stall && wait_avoids_stall(w))
+        wait_end(w, h->commit.stall, "");
+    else if (!w->in_flight && dirty_awaits_hold(h) && blocks_holder(h, w->call))
+        commit_end_hold(hold_of(h->node));
+    else if (!handle_committing(h))
+        commit_start(h);
 }
 
 static void commit_for(struct handle *h, struct call *c, call_then *then, enum wait_kind kind)
 {
-    if (!handle_is_dirty(h)) {
+    if (handle_is_dirty(h))
+        wait_begin(wait_add(h, c, then, handle_committing(h) && !handle_has_pending(h), kind));
+    else
         then(c, RGKV_OK, "");
-        return;
+}
+
+static void settle_for(struct handle *h, struct call *c, call_then *then, enum wait_kind kind)
+{
+    if (!handle_is_hidden(h) || (h->dirty.created && !h->pending.buffer.written)) {
+        commit_for(h, c, then, kind);
+    } else if (handle_committing(h) || h->dirty.created) {
+        struct commit_wait *w = wait_add(h, c, then, handle_committing(h), kind);
+        w->only_creation = true;
+        wait_begin(w);
+    } else {
+        then(c, RGKV_OK, "");
     }
-    wait_add(h, c, then, handle_committing(h) && !handle_has_pending(h), kind);
-    if (h->commit.stall && avoids_stall(c->waits))
-        wait_end(c->waits, h->commit.stall, "");
-    else if (!handle_committing(h))
-        commit_start(h);
 }
 
 void commit_own(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_OWN); }
 void commit_change(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_CHANGE); }
 void commit_await(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_OTHER); }
-void commit_await_briefly(struct handle *h, struct call *c, call_then *then) { commit_for(h, c, then, WAIT_BRIEF); }
+void commit_settle(struct handle *h, struct call *c, call_then *then) { settle_for(h, c, then, WAIT_OTHER); }
+void commit_settle_briefly(struct handle *h, struct call *c, call_then *then) { settle_for(h, c, then, WAIT_BRIEF); }
+
+void commit_give_up(struct handle *h, struct call *c, call_then *then)
+{
+    call_sleep(c, 1, then);
+    call_cancel(h->commit.call);
+}
 
 void commit_soon(struct handle *h)
 {
-    if (!handle_committing(h))
+    if (!handle_committing(h) && handle_has_pending(h))
         commit_start(h);
+}
+
+void commit_creation_soon(struct handle *h)
+{
+    if (!may_start(h))
+        return;
+    if (h->pending.buffer.written && !dirty_defers(h)) {
+        start_creation(h, true);
+    } else {
+        h->pending.published = !h->pending.buffer.written;
+        commit_start(h);
+    }
 }
 
 void commit_resume(struct handle *h)
 {
+    advance_hold(h);
     if (handle_committing(h))
         return; /* The end of that commit serves the queue. */
     if (handle_has_pending(h) && (h->commit.queued || h->released))
@@ -512,23 +642,30 @@ void commit_and_release(struct handle *h)
         h->node->write_loss = RGKV_OK;
     if (h->commit.failed)
         write_buffer_release(&h->pending.buffer); /* The program or the error log has the error. */
-    if (!handle_committing(h) && handle_has_pending(h))
-        commit_start(h);
+    commit_soon(h);
+    commit_end_hold(h);
+    park_check(h->m); /* A reader may wait for the writer's next step. */
     handle_unref(h);
 }
 
 /* ---- values that are too large for one request ---- */
 
-static void upload_piece(struct handle *h, struct call *c, call_then *then)
+void commit_upload(struct handle *h, bool accepted, struct call *c, call_then *then)
 {
-    enum rgkv_err err = h->pending.upload ? multipart_failed(h->pending.upload) : RGKV_OK;
+    struct batch *b = &h->pending;
+    enum rgkv_err err = b->upload ? multipart_failed(b->upload) : RGKV_OK;
     if (err) {
-        then(c, err, multipart_why(h->pending.upload));
+        then(c, err, multipart_why(b->upload));
         return;
     }
-    if (!h->pending.upload)
-        h->pending.upload = multipart_new(h->m, h->node);
-    multipart_add(h->pending.upload, &h->pending.buffer);
+    if (b->upload && !multipart_has_room(b->upload)) {
+        multipart_retry(b->upload);
+        multipart_wait(b->upload, false, c, then);
+        return;
+    }
+    if (!b->upload)
+        b->upload = multipart_new(h->m, h->node, accepted && batch_may_overdraw(b));
+    multipart_add(b->upload, &b->buffer, accepted && batch_may_overdraw(b));
     dirty_update_lists(h);
     then(c, RGKV_OK, "");
 }
@@ -537,52 +674,10 @@ void commit_make_room(struct handle *h, struct call *c, call_then *then)
 {
     if (!write_buffer_is_value(&h->pending.buffer))
         commit_own(h, c, then);
-    else if (h->pending.upload && !multipart_failed(h->pending.upload) && !multipart_has_room(h->pending.upload))
-        multipart_wait(h->pending.upload, false, c, then);
+    else if (handle_committing(h)) /* It is the value's creation. */
+        wait_begin(wait_add(h, c, then, true, WAIT_OWN));
     else
-        upload_piece(h, c, then);
-}
-
-/* ---- the idle timer ---- */
-
-static bool is_idle(const struct handle *h, uint64_t now_us)
-{
-    bool uploads = h->pending.upload && multipart_busy(h->pending.upload);
-    return !handle_committing(h) && !h->commit.failed && h->pending.buffer.written && !uploads &&
-           now_us - h->dirty.touched_us >= IDLE_US;
-}
-
-static void commit_idle(uv_timer_t *timer)
-{
-    struct mount *m = timer->data;
-    uint64_t now = mount_now_us(m);
-    for (struct handle *h = m->shared->dirty, *next; h; h = next) {
-        next = h->dirty.next;
-        if (is_idle(h, now))
-            commit_start(h);
-    }
-}
-
-void commit_when_idle(struct handle *h)
-{
-    dirty_update_lists(h);
-    if (h->m->shared->dirty && !uv_is_active((uv_handle_t *)&h->m->shared->idle))
-        uv_timer_start(&h->m->shared->idle, commit_idle, IDLE_CHECK_MS, IDLE_CHECK_MS);
-}
-
-void commit_schedule(struct handle *h, const struct call *c)
-{
-    users_set_writer(&h->users, call_thread(c));
-    h->dirty.mtime_ns = mount_wall_ns();
-    h->dirty.touched_us = mount_now_us(h->m);
-    h->dirty.clear_suid |= c->clears_suid;
-    h->dirty.mode = dirty_mode(h, c);
-    deferred_written(&h->pending.deferred);
-    h->pending.stamp = MIN(h->pending.stamp, c->stamp);
-    if (!h->pending.since_us)
-        h->pending.since_us = h->dirty.touched_us;
-    h->commit.failed = RGKV_OK;
-    commit_when_idle(h);
+        commit_upload(h, true, c, then);
 }
 
 /* ---- outcomes without a commit ---- */
@@ -591,7 +686,7 @@ static void changed_in_store(struct handle *h, bool drops_pending)
 {
     if (drops_pending)
         write_buffer_release(&h->pending.buffer);
-    h->dirty.empty = h->dirty.created = false;
+    h->dirty.empty = h->dirty.created = h->dirty.replaces = false;
     h->commit.failed = RGKV_OK;
     pin_drop(&h->version.pin);
     dirty_update_lists(h);

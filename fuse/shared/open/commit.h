@@ -5,11 +5,13 @@
  * A handle has at most one commit in flight; writes that come meanwhile go into the next one. If a commit fails, the
  * changes whose calls still wait are undone, and those calls get the error. The acknowledged rest is one of these:
  *
- *   - A new value returns to `pending`, with `failed` set. The next write tries again, but close and the idle timer do
- *     not, because the value may lack a part. After a lost lock the value is discarded.
- *   - Writes in place are never dropped for lack of space. If even the overdraft or the reserve is used up, the commit
- *     *stalls*: it stays in flight until there is space. After any other error the writes are lost, and each write,
- *     fsync and close of the file fails until its writers have closed it. */
+ *   - Accepted data is never dropped for lack of space or of time (batch.h). If even the overdraft or the reserve is
+ *     used up, the commit *stalls*: it stays in flight until there is space.
+ *   - After any other error a new value returns to `pending`, with `failed` set. The next write tries again, but close
+ *     and the timer do not, because the value may lack a part. After a lost lock the value is discarded.
+ *   - Writes in place are lost then, and each write, fsync and close of the file fails until its writers have closed it.
+ *
+ * The commit of a new value opens a hold (hold.h), unless the value was published or its descriptor is closed. */
 #ifndef RGKV_FUSE_COMMIT_H
 #define RGKV_FUSE_COMMIT_H
 
@@ -18,6 +20,10 @@
 #define WRITES_LOST "buffered writes are lost; write, fsync and close fail until all writers have closed the file"
 #define SPACE_RETRY_MS 250u /* The pause of a write that waits for space. */
 
+struct stalled_file {
+    uint64_t version, size;
+};
+
 struct commit {
     struct call *call;           /* The call that sends `batch`; NULL if no commit is in flight. */
     struct batch batch;          /* The writes in flight. */
@@ -25,16 +31,12 @@ struct commit {
     struct commit_wait *queued;  /* Calls that wait for the pending batch. */
     bool waking;                 /* Waiters are being woken; the next commit is delayed. */
     enum rgkv_err stall;         /* NO_SPACE or QUOTA while the commit in flight waits for space; else OK. */
-    uint64_t stalled_version;    /* The file's version when the stalled writer last had it open. */
+    struct stalled_file stalled; /* The file as it was when the stalled writer last had it open. */
     enum rgkv_err failed;        /* The error of the pending new value. Writes in place never set it. */
     bool reported;               /* The writer has seen that error. */
     bool value_discarded;        /* A part of a new value is lost, so all further writes fail. */
 };
 
-/* Records that the call has changed the pending batch. Written data is committed after a second without changes. */
-void commit_schedule(struct handle *h, const struct call *c);
-/* Starts the timer for that, if the handle has writes. */
-void commit_when_idle(struct handle *h);
 /* For a call through this handle: commits all that is dirty now. `then` is called exactly once, perhaps at once. An
  * interrupt ends the wait but not the commit, with CANCELLED. During a stall, a call that changes files fails at once
  * with the stall's error. If it waited, its kernel locks would block the deletions that free space. */
@@ -44,12 +46,24 @@ void commit_own(struct handle *h, struct call *c, call_then *then);
 void commit_change(struct handle *h, struct call *c, call_then *then);
 /* Like commit_own, for a call through another handle or a path. A failure remains to be reported to the writer. */
 void commit_await(struct handle *h, struct call *c, call_then *then);
-/* Like commit_await, but a stall ends the wait for any call. For stat and listings, which rm(1) needs. */
-void commit_await_briefly(struct handle *h, struct call *c, call_then *then);
+/* Like commit_await, but a hidden value stays pending. Only its file is created. */
+void commit_settle(struct handle *h, struct call *c, call_then *then);
+/* Like commit_settle, but a stall ends the wait for any call. For stat and listings, which rm(1) needs. */
+void commit_settle_briefly(struct handle *h, struct call *c, call_then *then);
 /* The write buffer is full: commits a Patch, or uploads a piece of a value. `then` may try again if it gets OK. */
 void commit_make_room(struct handle *h, struct call *c, call_then *then);
+/* Uploads the buffer of a new value as a piece, or waits for room to do so. `accepted`: no write waits for the piece. */
+void commit_upload(struct handle *h, bool accepted, struct call *c, call_then *then);
 /* Starts to commit the pending batch, unless a commit is in flight or write-back is blocked. Nothing waits for it. */
 void commit_soon(struct handle *h);
+/* The same for a buffered creation. Its file is stored empty, unless a short write is due. No commit is in flight. */
+void commit_creation_soon(struct handle *h);
+/* Stores the rest of a held value, and then lets others in. A hidden value stays hidden. It may free a released `h`. */
+void commit_end_hold(struct handle *h);
+/* The same, and a hidden value becomes due as it is. Nothing starts its commit unless there is a hold. */
+void commit_publish(struct handle *h);
+/* Cancels a stalled commit, which loses its writes. `then` is called a moment later. */
+void commit_give_up(struct handle *h, struct call *c, call_then *then);
 /* Drops a failed new value, so that it is never sent again. */
 void commit_discard_value(struct handle *h);
 /* Records that acknowledged writes to the file are lost because of `err`. */

@@ -4,7 +4,6 @@ void deferred_add_attrs(struct deferred *d, const struct deferred_attrs *later)
 {
     struct deferred_attrs *a = &d->attrs;
     ASSERT(!(later->set & KV_SET_MODE) || kv_mode_cleared(later->mode) == later->mode);
-    d->any = true;
     a->set |= later->set;
     a->mode = later->set & KV_SET_MODE ? later->mode : a->mode;
     a->uid = later->set & KV_SET_UID ? later->uid : a->uid;

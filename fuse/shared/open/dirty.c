@@ -3,6 +3,9 @@
 #include <utlist.h>
 
 #include "fuse/shared/open/handle.h"
+#include "fuse/shared/open/margins.h"
+
+#define SHOWN_TIME_NS 1000000000 /* How old the time of a change may be when it is stored. */
 
 static void set_listed(struct handle *h, bool listed)
 {
@@ -14,8 +17,6 @@ static void set_listed(struct handle *h, bool listed)
         DL_DELETE2(h->node->dirty, h, dirty.node_prev, dirty.node_next);
     }
     h->dirty.listed = listed;
-    if (!h->m->shared->dirty)
-        uv_timer_stop(&h->m->shared->idle);
 }
 
 /* Renews the uploads of slow writers. The nodes would otherwise assume that the mount is dead or asleep. */
@@ -27,6 +28,8 @@ static void renew_uploads(uv_timer_t *timer)
         any |= h->pending.upload || h->commit.batch.upload;
         if (h->pending.upload && !dirty_is_blocked(h))
             multipart_renew(h->pending.upload);
+        if (h->commit.batch.upload && h->commit.stall && !h->commit.call->ticket)
+            multipart_renew(h->commit.batch.upload);
     }
     if (!any)
         uv_timer_stop(timer);
@@ -50,9 +53,22 @@ static uint64_t growth_of_write(const struct handle *h, uint64_t offset, size_t 
     return margin_growth(&h->pending.buffer, dirty_size(h, h->node->last.size), offset, len);
 }
 
+/* An upgrade may not have reached the format yet. The errors of new contents then come later, as in the last release. */
+static bool value_fits(const struct handle *h, uint64_t offset, size_t len)
+{
+    const struct shared_mount *s = h->m->shared;
+    struct margin margin = h->pending.upload ? multipart_margin(h->pending.upload) : (struct margin){0};
+    if (!margin.reported_us)
+        margin = margins_get(h->m, h->node);
+    uint64_t bytes = s->write_buffers.bytes + s->multipart_bytes + growth_of_write(h, offset, len);
+    return mount_format(h->m) < FORMAT_HOLDS || margin_covers(&margin, bytes, mount_now_us(h->m));
+}
+
 bool dirty_may_buffer(const struct handle *h, uint64_t offset, size_t len)
 {
-    return !write_buffer_is_value(&h->pending.buffer) && !dirty_exceeds_budget(h) &&
+    if (write_buffer_is_value(&h->pending.buffer))
+        return value_fits(h, offset, len);
+    return !dirty_exceeds_budget(h) &&
            margin_covers(&h->margin, h->m->shared->growth.bytes + growth_of_write(h, offset, len), mount_now_us(h->m));
 }
 
@@ -91,7 +107,7 @@ static void stamp(struct handle *h)
     if (handle_has_pending(h))
         return;
     h->pending.stamp = locker_stamp(h->m->locker);
-    h->pending.unlocked = false;
+    h->pending.published = h->pending.ends_hold = h->pending.accepted = false;
     h->pending.growth_bytes = h->pending.unanswered = 0;
     h->pending.deferred = (struct deferred){0};
 }
@@ -100,14 +116,17 @@ void dirty_create(struct handle *h)
 {
     stamp(h);
     h->dirty.created = true;
-    write_buffer_create(&h->pending.buffer, h->flags & O_TRUNC);
-    h->pending.buffer.truncated.known = h->flags & O_TRUNC; /* There was no file. */
+    bool truncates = (h->flags & (O_TRUNC | O_APPEND)) == O_TRUNC; /* With O_APPEND it has acted, on no file. */
+    h->dirty.replaces = truncates && !handle_is_rdwr(h);
+    write_buffer_create(&h->pending.buffer, truncates);
+    h->pending.buffer.truncated.known = truncates; /* There was no file. */
 }
 
 void dirty_truncate(struct handle *h, const struct kv_attr *a)
 {
     struct truncated_file old = {.known = true, .version = a->version, .ino = a->ino, .size = a->size};
     stamp(h);
+    h->dirty.replaces = !handle_is_rdwr(h);
     write_buffer_truncate(&h->pending.buffer, &old);
 }
 
@@ -115,9 +134,11 @@ void dirty_begin_value(struct handle *h, uint64_t offset)
 {
     bool is_empty = h->dirty.empty && !h->node->last.size; /* Others may have filled it since the open. */
     stamp(h);
-    if (is_empty && !handle_is_dirty(h) && (!offset || h->is_creator || h->flags & O_TRUNC))
-        write_buffer_create(&h->pending.buffer, false);
-    h->dirty.empty = false;
+    if (handle_committing(h) && write_buffer_is_value(&h->commit.batch.buffer))
+        return; /* The write waits for that commit, and comes here again. */
+    if (!handle_is_dirty(h) && (h->dirty.replaces || (is_empty && (!offset || h->is_creator || h->flags & O_TRUNC))))
+        write_buffer_create(&h->pending.buffer, h->dirty.replaces);
+    h->dirty.empty = h->dirty.replaces = false;
 }
 
 /* Returns BUSY behind a stalled commit, and behind a new value, which returns to the pending batch if it fails. */
@@ -134,25 +155,30 @@ enum rgkv_err dirty_write(struct handle *h, uint64_t offset, struct bytes data, 
     enum rgkv_err err = write_buffer_write(&b->buffer, offset, data);
     b->growth_bytes += err ? 0 : growth_bytes;
     b->unanswered += waits && !err;
+    b->accepted |= !waits && !err && (!write_buffer_is_value(&b->buffer) || mount_format(h->m) >= FORMAT_HOLDS);
     return err;
 }
 
-/* A resize in place waits (BUSY) until all earlier writes are stored, because it must not cut them if it fails. */
+/* A resize waits (BUSY) until all earlier writes in place are stored, because it must not cut them if it fails. */
 enum rgkv_err dirty_resize(struct handle *h, uint64_t length)
 {
     struct batch *b = &h->pending;
-    bool is_in_place = length && !write_buffer_is_value(&b->buffer);
-    if (handle_committing(h) || (is_in_place && handle_has_pending(h)))
+    if (handle_committing(h) || (handle_has_pending(h) && !write_buffer_is_value(&b->buffer)))
         return RGKV_BUSY;
     stamp(h);
-    h->dirty.empty = false;
+    if (length && h->dirty.replaces && !handle_has_pending(h))
+        write_buffer_create(&b->buffer, true);
+    h->dirty.empty = h->dirty.replaces = false;
     enum rgkv_err err = write_buffer_resize(&b->buffer, length);
     if (err)
         return err;
-    if (!length)
+    if (!length) {
         dirty_drop_upload(h);
+        b->buffer.truncated = (struct truncated_file){0}; /* It acts at once, on whatever the file holds. */
+        b->accepted = false;
+    }
     b->mark = write_buffer_mark(&b->buffer);
-    b->unanswered = is_in_place;
+    b->unanswered = 1;
     b->growth_bytes = 0;
     return RGKV_OK;
 }
@@ -162,17 +188,6 @@ void dirty_defer_attrs(struct handle *h, const struct call *c, const struct defe
     ASSERT(dirty_takes_attrs(h));
     deferred_add_attrs(&h->pending.deferred, attrs);
     h->pending.stamp = MIN(h->pending.stamp, c->stamp);
-    h->dirty.touched_us = mount_now_us(h->m);
-}
-
-void batch_undo(struct batch *b)
-{
-    if (b->unanswered && !write_buffer_empty(&b->buffer))
-        write_buffer_undo(&b->buffer, &b->mark);
-    b->unanswered = 0;
-    b->buffer.resized &= write_buffer_is_value(&b->buffer); /* A resize in place is never acknowledged early. */
-    if (write_buffer_empty(&b->buffer))
-        b->since_us = 0;
 }
 
 static uint64_t batch_size(const struct batch *b, uint64_t base)
@@ -206,6 +221,24 @@ uint32_t dirty_mode(const struct handle *h, const struct call *c)
     return c->clears_suid ? kv_mode_cleared(h->dirty.mode) : h->dirty.mode;
 }
 
+static bool is_unwritten(const struct handle *h) { return h->pending.buffer.whole && !h->pending.buffer.written; }
+
+int64_t dirty_show_time(struct handle *h)
+{
+    int64_t now_ns = mount_wall_ns();
+    if (is_unwritten(h) && !h->dirty.created && now_ns - h->dirty.mtime_ns > SHOWN_TIME_NS / 2)
+        h->dirty.mtime_ns = now_ns;
+    h->dirty.is_time_shown = true;
+    return h->dirty.mtime_ns;
+}
+
+void dirty_fix_time(struct handle *h)
+{
+    int64_t now_ns = mount_wall_ns();
+    if (is_unwritten(h) && (!h->dirty.is_time_shown || now_ns - h->dirty.mtime_ns > SHOWN_TIME_NS))
+        h->dirty.mtime_ns = now_ns;
+}
+
 const struct write_buffer *dirty_oldest_buffer(const struct handle *h)
 {
     return handle_committing(h) ? &h->commit.batch.buffer : &h->pending.buffer;
@@ -227,7 +260,8 @@ void dirty_apply_attrs(const struct handle *h, struct kv_attr *a)
         if (handle_has_pending(h))
             deferred_written(&in_flight);
         deferred_apply(&in_flight, a);
-    } else if (dirty_defers(h))
+    }
+    if (handle_has_pending(h))
         deferred_apply(&h->pending.deferred, a);
 }
 
@@ -236,4 +270,12 @@ bool dirty_only_creates(const struct handle *h)
     return !handle_committing(h) && write_buffer_only_creates(&h->pending.buffer);
 }
 
-bool dirty_is_blocked(const struct handle *h) { return inode_writeback_blocked(h->node) && handle_has_pending(h); }
+bool dirty_awaits_hold(const struct handle *h)
+{
+    return h->node->has_hold && h->hold.state == HOLD_NONE && write_buffer_is_value(&h->pending.buffer);
+}
+
+bool dirty_is_blocked(const struct handle *h)
+{
+    return (inode_writeback_blocked(h->node) && handle_has_pending(h)) || dirty_awaits_hold(h);
+}

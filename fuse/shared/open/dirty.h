@@ -3,31 +3,18 @@
 #define RGKV_FUSE_DIRTY_H
 
 #include "fuse/core/state/budget.h"
-#include "fuse/shared/open/deferred.h"
+#include "fuse/shared/open/batch.h"
 #include "fuse/shared/open/multipart.h"
 
 #define WRITE_BUFFERS_BYTES_MAX (32u << 20) /* Limit for a mount's pending and in-flight buffers. */
-
-/* The writes that one commit carries. A handle fills one batch while the one before may be in flight. */
-struct batch {
-    struct write_buffer buffer;
-    struct multipart *upload; /* The pieces that were uploaded before the buffer, or NULL. */
-    uint64_t since_us;        /* The time of the first change, or 0. */
-    uint64_t stamp;           /* locker_stamp() at the first change. */
-    bool unlocked;            /* Its writer has given up a lock since, so the next holder must see it. */
-    struct deferred deferred; /* With -o commit=close. Not valid if the buffer is empty. */
-    uint64_t growth_bytes;    /* The most that its acknowledged writes in place add to the store (margin.h). */
-    unsigned unanswered;      /* The number of last changes whose calls wait for the commit. A failure undoes them. */
-    struct write_buffer_mark mark; /* The state before those changes. All earlier writes are acknowledged. */
-};
-
-/* Removes the unanswered changes, so that only acknowledged ones remain. */
-void batch_undo(struct batch *b);
 
 struct dirty {
     uint32_t mode, uid, gid; /* The attributes of the file if a commit creates it. */
     bool created;            /* The creation is buffered: the store does not have the file yet. */
     bool empty;              /* The stored file is empty, so the first write may begin a whole value. */
+    bool replaces;           /* Only its O_TRUNC is stored, so its first write still replaces whatever is there. */
+    bool is_time_shown;      /* A stat has shown `mtime_ns`. */
+    int64_t parent_ns;       /* The time that a buffered creation gives its directory. 0: that of its commit. */
     bool clear_suid;         /* A write has to clear setuid and setgid. */
     int64_t mtime_ns;        /* The time of the last change by the wall clock, */
     uint64_t touched_us;     /* and by the monotonic clock. */
@@ -54,7 +41,7 @@ void dirty_release(struct handle *h);
 /* True if the mount holds too many unsent bytes. A write then returns only when its own handle's bytes are sent, so no
  * writer waits for another file, whose shard may be down. */
 bool dirty_exceeds_budget(const struct handle *h);
-/* True if memory and margin allow this write in place to be acknowledged before its commit. */
+/* True if the margin allows this write to be acknowledged before the store has it. A write in place also needs memory. */
 bool dirty_may_buffer(const struct handle *h, uint64_t offset, size_t len);
 
 /* The size of the file once all is committed, if the stored value has `base` bytes. Unanswered changes in place do not
@@ -64,6 +51,10 @@ uint64_t dirty_size(const struct handle *h, uint64_t base);
 uint64_t dirty_allocated(const struct handle *h, uint64_t base);
 /* The mode of the file if a write of this call creates it. The write may clear setuid and setgid. */
 uint32_t dirty_mode(const struct handle *h, const struct call *c);
+/* The time of the pending change. A file that is only emptied or created may be stored long after its open, when make(1)
+ * would miss the change. Its time therefore moves on, except between a stat and a commit that follows soon. */
+int64_t dirty_show_time(struct handle *h);
+void dirty_fix_time(struct handle *h); /* At the start of a commit. */
 /* The buffer in flight, or else the pending one. */
 const struct write_buffer *dirty_oldest_buffer(const struct handle *h);
 /* True if a new value is being written and nothing is in flight. So at most one batch of a handle has attributes. */
@@ -71,6 +62,7 @@ bool dirty_takes_attrs(const struct handle *h);
 bool dirty_defers(const struct handle *h);                         /* The pending batch has deferred changes. */
 void dirty_apply_attrs(const struct handle *h, struct kv_attr *a); /* Adds those that are pending or in flight. */
 bool dirty_only_creates(const struct handle *h); /* Only the creation is buffered, which an Append does as well. */
-bool dirty_is_blocked(const struct handle *h);   /* Writes are pending and may not be sent (writeback.h). */
+bool dirty_is_blocked(const struct handle *h);   /* Writes are pending and may not be sent yet (writeback.h), */
+bool dirty_awaits_hold(const struct handle *h);  /* for example a value while another handle holds the file. */
 
 #endif

@@ -123,16 +123,31 @@ void handle_unref(struct handle *h)
     h->refs--;
     dirty_update_lists(h);
     bool writes = handle_committing(h) || dirty_is_blocked(h) || h->commit.waiting || h->commit.queued;
-    if (h->released && !h->refs && !writes)
+    if (h->released && !h->refs && !writes && h->hold.state == HOLD_NONE)
         handle_free(h);
 }
 
 bool handle_updates(const struct handle *h) { return handle_is_rdwr(h) && !h->dirty.created && !(h->flags & O_TRUNC); }
 
+static bool is_hidden_kind(const struct handle *h, const struct write_buffer *b)
+{
+    return !h->commit.failed && write_buffer_is_value(b) && !handle_updates(h) && !(b->fresh && handle_is_rdwr(h));
+}
+
 bool handle_hides_value(const struct handle *h)
 {
-    const struct write_buffer *s = dirty_oldest_buffer(h);
-    return !h->commit.failed && write_buffer_is_value(s) && !handle_updates(h) && !(s->fresh && handle_is_rdwr(h));
+    return is_hidden_kind(h, &h->pending.buffer) || is_hidden_kind(h, dirty_oldest_buffer(h));
+}
+
+bool handle_is_hidden(const struct handle *h)
+{
+    return is_hidden_kind(h, &h->pending.buffer) && !h->released && !h->pending.published && !dirty_defers(h);
+}
+
+bool handle_is_of_thread(const struct handle *h, const struct call *c)
+{
+    int tid = c->req ? call_thread(c) : 0;
+    return tid && tid == (h->users.writer ? h->users.writer : h->users.opener);
 }
 
 struct handle *handle_creating(const struct inode *n)
@@ -176,8 +191,8 @@ bool handle_written_by(const struct handle *h, int user) { return users_is_write
 bool handle_used_by(const struct handle *h, int user) { return users_include(&h->users, file_of(h), user); }
 bool handle_is_open_in(const struct handle *h, long process) { return users_has_descriptor(file_of(h), process); }
 
-bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files, long *position)
+bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files)
 {
     bool written = handle_committing(h) || h->pending.buffer.written;
-    return users_still_open(&h->users, file_of(h), written, tid, why, files, position);
+    return users_still_open(&h->users, file_of(h), written, tid, why, files);
 }

@@ -16,6 +16,7 @@
 #include "fuse/shared/open/freshness.h"
 #include "fuse/shared/open/heads.h"
 #include "fuse/shared/open/held.h"
+#include "fuse/shared/open/hold.h"
 #include "fuse/shared/open/lmdb_open.h"
 #include "fuse/shared/open/margin.h"
 #include "fuse/shared/open/program_files.h"
@@ -53,6 +54,7 @@ struct handle {
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */
+    struct hold hold;            /* Its claim on the new value that it is writing. */
     struct margin margin;        /* The free space for buffered writes in place. */
     struct direct direct;        /* The writes that bypass the write buffer. */
     struct close_notice notice;  /* The report of its close to other mounts. */
@@ -85,11 +87,14 @@ static inline bool handle_committing(const struct handle *h) { return h->commit.
 static inline bool handle_has_pending(const struct handle *h) { return !write_buffer_empty(&h->pending.buffer); }
 static inline bool handle_is_dirty(const struct handle *h) { return handle_committing(h) || handle_has_pending(h); }
 
-/* True if the file was opened to read and change its contents. An ftruncate to 0 is then a change in place, not the
- * start of a new value that others see only when it is complete. */
+/* True if the file was opened to read and change its contents, so that its writes never begin a hidden value. */
 bool handle_updates(const struct handle *h);
-/* True if the handle writes a new value, which other processes see only when it is complete. */
+/* True if the handle's writes, pending or in flight, are a new value that others see only when it is complete. */
 bool handle_hides_value(const struct handle *h);
+/* True if such a value is pending, and nothing has made it due yet. */
+bool handle_is_hidden(const struct handle *h);
+/* True if the caller is the very thread that wrote last, or that opened a file which is not written yet. */
+bool handle_is_of_thread(const struct handle *h, const struct call *c);
 
 struct handle *handle_creating(const struct inode *n); /* It buffers the file's creation; or NULL. */
 bool handles_include_creator(const struct inode *n);   /* The descriptor that created the file is still open. */
@@ -102,6 +107,6 @@ bool handles_created_by(const struct inode *n, int tid);
 bool handle_is_open_in(const struct handle *h, long process);
 bool handle_written_by(const struct handle *h, int user);
 bool handle_used_by(const struct handle *h, int user);
-bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files, long *position);
+bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files);
 
 #endif

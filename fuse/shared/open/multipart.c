@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <utlist.h>
 
+#include "fuse/shared/open/commit.h"
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/state.h"
 
@@ -39,6 +40,9 @@ struct multipart {
     unsigned n;    /* Pieces in both lists. */
     unsigned refs; /* Requests in flight, and a running wake_waiters. */
     enum rgkv_err err;
+    enum rgkv_err refused; /* Accepted data has found no space, and waits for multipart_retry(). */
+    struct margin margin;  /* From the last piece. It includes the space of the value that this one replaces. */
+    bool opens_accepted;   /* The first piece has accepted data. */
     char why[160];
     bool grew;           /* A piece was added since the last multipart_renew(). */
     bool ended, dropped; /* Committed or abandoned. It is freed when `refs` is 0. */
@@ -59,10 +63,12 @@ static void collect(struct multipart *u)
 
 static bool wait_is_over(const struct multipart *u, const struct multipart_waiter *w)
 {
-    if (u->err)
-        return !w->all || !u->in_flight;
+    if (u->err || u->refused)
+        return (!w->all && u->err) || !u->in_flight;
     return w->all ? !u->n && u->upload.id : multipart_has_room(u);
 }
+
+static enum rgkv_err error_of(const struct multipart *u) { return u->err ? u->err : u->refused; }
 
 static void waiter_end(struct multipart_waiter *w, enum rgkv_err err, const char *why)
 {
@@ -84,7 +90,7 @@ static void wake_waiters(struct multipart *u)
         next = w->next;
         if (!wait_is_over(u, w))
             continue;
-        waiter_end(w, u->err, u->err ? u->why : "");
+        waiter_end(w, error_of(u), u->err ? u->why : "");
         next = u->waiters;
     }
     u->refs--;
@@ -98,12 +104,13 @@ void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *th
     *w = (struct multipart_waiter){.u = u, .call = c, .all = all, .then = then};
     if (wait_is_over(u, w)) {
         mem_free(w);
-        then(c, u->err, u->err ? u->why : "");
+        then(c, error_of(u), u->err ? u->why : "");
         return;
     }
     ASSERT(!c->cancel);
     c->cancel = wait_cancel;
     c->waits = w;
+    c->awaits_writes = true;
     DL_APPEND(u->waiters, w);
 }
 
@@ -163,7 +170,7 @@ static void piece_done(struct call *c, const struct client_effect *e);
 static void pump(struct multipart *u)
 {
     struct piece *p;
-    while ((p = u->queue) && u->upload.id && !u->err && may_send(u, p)) {
+    while ((p = u->queue) && u->upload.id && !error_of(u) && may_send(u, p)) {
         DL_DELETE(u->queue, p);
         DL_APPEND(u->in_flight, p);
         u->refs++;
@@ -184,13 +191,29 @@ static void piece_failed(struct multipart *u, const struct piece *p, const struc
     u->doubtful_renewals += e->err == RGKV_UNKNOWN || e->err == RGKV_CANCELLED;
 }
 
+/* Returns accepted data to the queue. No piece in flight overlaps it, so their order does not matter. */
+static void piece_refused(struct multipart *u, struct piece *p, const struct client_effect *e)
+{
+    buf_put(&p->data, e->request->data);
+    p->q.data = buf_bytes(&p->data);
+    DL_DELETE(u->in_flight, p);
+    DL_PREPEND(u->queue, p);
+    u->refused = e->err;
+}
+
 static void piece_done(struct call *c, const struct client_effect *e)
 {
     struct piece *p = (struct piece *)c;
     struct multipart *u = p->u;
-    if (e->err)
-        piece_failed(u, p, e);
-    piece_free(u, &u->in_flight, p);
+    if (p->q.asks_margin)
+        u->margin = (struct margin){e->err ? 0 : e->reply->margin_bytes, mount_now_us(u->m)};
+    if (p->q.acknowledged && is_lack_of_space(e->err) && !u->ended && !u->err) {
+        piece_refused(u, p, e);
+    } else {
+        if (e->err)
+            piece_failed(u, p, e);
+        piece_free(u, &u->in_flight, p);
+    }
     pump(u);
     bool drop_waits = u->dropped;
     wake_waiters(u);
@@ -242,13 +265,17 @@ static void enqueue(struct multipart *u, struct piece *p)
     pump(u);
 }
 
-void multipart_add(struct multipart *u, struct write_buffer *pending)
+void multipart_add(struct multipart *u, struct write_buffer *pending, bool accepted)
 {
     struct piece *p = piece_new(u, pending);
     if (!p->q.n_ranges && !(p->q.flags & KV_TRUNCATE)) {
         call_end(&p->call);
         return;
     }
+    p->q.asks_margin = mount_format(u->m) >= FORMAT_HOLDS;
+    p->q.acknowledged = accepted;
+    if (accepted)
+        call_outlast_timeout(&p->call);
     u->grew = true;
     enqueue(u, p);
 }
@@ -266,10 +293,12 @@ void multipart_renew(struct multipart *u)
 
 bool multipart_has_room(const struct multipart *u)
 {
-    return u->n < (u->m->shared->multipart_bytes < MULTIPART_BYTES_MAX ? MULTIPART_PIECES_MAX : 1);
+    return !u->refused && u->n < (u->m->shared->multipart_bytes < MULTIPART_BYTES_MAX ? MULTIPART_PIECES_MAX : 1);
 }
 
-bool multipart_busy(const struct multipart *u) { return u->n && !u->err; }
+bool multipart_busy(const struct multipart *u) { return u->n && !error_of(u); }
+bool multipart_is_stored(const struct multipart *u) { return !u->n && !u->err; }
+struct margin multipart_margin(const struct multipart *u) { return u->margin; }
 uint64_t multipart_size(const struct multipart *u) { return u->size; }
 uint64_t multipart_gaps(const struct multipart *u) { return u->gaps; }
 enum rgkv_err multipart_failed(const struct multipart *u) { return u->err; }
@@ -281,10 +310,13 @@ static void opened(struct call *c, const struct client_effect *e)
 {
     struct multipart *u = ((struct piece *)c)->u;
     if (held_retries(c, u->node, e)) {
-        call_ask_node(c, u->node, &(struct kv_request){.op = KV_UPLOAD_OPEN}, opened);
+        call_ask_node(c, u->node, &(struct kv_request){.op = KV_UPLOAD_OPEN, .acknowledged = u->opens_accepted},
+                      opened);
         return;
     }
-    if (e->err)
+    if (u->opens_accepted && is_lack_of_space(e->err))
+        u->refused = e->err;
+    else if (e->err)
         fail(u, e->err, e->why);
     else
         u->upload.id = e->reply->attr.version;
@@ -292,7 +324,7 @@ static void opened(struct call *c, const struct client_effect *e)
     wake_waiters(u);
     call_end(c);
     u->refs--;
-    if (u->ended && u->dropped && !u->err)
+    if (u->ended && u->dropped && !error_of(u))
         multipart_abandon(u);
     else
         collect(u);
@@ -305,16 +337,36 @@ static void remember_key(struct multipart *u)
         buf_put(&u->first_key, key_bytes_of(&key));
 }
 
-struct multipart *multipart_new(struct mount *m, struct inode *n)
+static void send_open(struct multipart *u)
+{
+    struct piece *opening = call_begin(u->m, NULL, "piece", sizeof *opening);
+    opening->u = u;
+    u->refs++;
+    call_node(&opening->call, u->node);
+    if (u->opens_accepted)
+        call_outlast_timeout(&opening->call);
+    const struct kv_request q = {.op = KV_UPLOAD_OPEN, .acknowledged = u->opens_accepted};
+    call_ask_node(&opening->call, u->node, &q, opened);
+}
+
+struct multipart *multipart_new(struct mount *m, struct inode *n, bool accepted)
 {
     struct multipart *u = mem_zalloc(sizeof *u);
-    *u = (struct multipart){.m = m, .node = inode_ref(n), .refs = 1};
+    *u = (struct multipart){.m = m, .node = inode_ref(n), .opens_accepted = accepted};
     remember_key(u);
-    struct piece *opening = call_begin(m, NULL, "piece", sizeof *opening);
-    opening->u = u;
-    call_node(&opening->call, n);
-    call_ask_node(&opening->call, n, &(struct kv_request){.op = KV_UPLOAD_OPEN}, opened);
+    send_open(u);
     return u;
+}
+
+void multipart_retry(struct multipart *u)
+{
+    if (!u->refused || u->err)
+        return;
+    u->refused = RGKV_OK;
+    if (u->upload.id)
+        pump(u);
+    else
+        send_open(u);
 }
 
 void multipart_request(const struct multipart *u, struct kv_request *q)

@@ -5,13 +5,14 @@
  *     new ─▶ add, wait for room … ─▶ wait for all ─▶ request (the commit) ─▶ free
  *     at any step ─▶ abandon
  *
- * After an error nothing more is sent, and every wait ends with that error. */
+ * After an error nothing more is sent, and every wait ends with that error. That is final, unless the error is a lack of
+ * space for *accepted* data, which write(2) has acknowledged. Such data also outlasts the mount's timeout. */
 #ifndef RGKV_FUSE_MULTIPART_H
 #define RGKV_FUSE_MULTIPART_H
 
 #include "base/archive.h"
 #include "fuse/core/call/call.h"
-#include "fuse/shared/open/write_buffer.h"
+#include "fuse/shared/open/margin.h"
 
 #define MULTIPART_PIECES_MAX 4u         /* Unacknowledged pieces of one value. */
 #define MULTIPART_BYTES_MAX (64u << 20) /* Of a mount. Beyond it each upload has one piece at a time. */
@@ -24,18 +25,21 @@ static_assert(2 * MULTIPART_RENEW_MS < UPLOAD_OVERDUE_US / 1000, "the nodes can 
 
 struct multipart;
 
-/* Opens an upload in the shard of the file. */
-struct multipart *multipart_new(struct mount *m, struct inode *n);
+/* Opens an upload in the shard of the file. `accepted` describes its first piece. */
+struct multipart *multipart_new(struct mount *m, struct inode *n, bool accepted);
 /* Takes the contents of the buffer, if there are any, as the next piece. */
-void multipart_add(struct multipart *u, struct write_buffer *pending);
+void multipart_add(struct multipart *u, struct write_buffer *pending, bool accepted);
+void multipart_retry(struct multipart *u); /* Sends again what has found no space, if anything. */
 /* Call this every MULTIPART_RENEW_MS. It sends an empty piece if none was added, so the upload is never idle. */
 void multipart_renew(struct multipart *u);
 bool multipart_has_room(const struct multipart *u);
-bool multipart_busy(const struct multipart *u);     /* A piece is not acknowledged yet. */
-uint64_t multipart_gaps(const struct multipart *u); /* At least so many bytes of its size were never written. */
-uint64_t multipart_size(const struct multipart *u); /* The size of the value so far. */
-enum rgkv_err multipart_failed(const struct multipart *u);
-const char *multipart_why(const struct multipart *u); /* The message for the error of multipart_failed(). */
+bool multipart_busy(const struct multipart *u);            /* A piece is not acknowledged yet. */
+bool multipart_is_stored(const struct multipart *u);       /* The store has every piece. */
+struct margin multipart_margin(const struct multipart *u); /* {0} until a piece has had its reply. */
+uint64_t multipart_gaps(const struct multipart *u);        /* At least so many bytes of its size were never written. */
+uint64_t multipart_size(const struct multipart *u);        /* The size of the value so far. */
+enum rgkv_err multipart_failed(const struct multipart *u); /* Only a final error. */
+const char *multipart_why(const struct multipart *u);      /* The message for the error of multipart_failed(). */
 /* Waits for room, or with `all` until every piece is acknowledged. `then` may be called at once. A signal ends the wait
  * with CANCELLED. */
 void multipart_wait(struct multipart *u, bool all, struct call *c, call_then *then);

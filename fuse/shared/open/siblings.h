@@ -4,7 +4,7 @@
 
 #include "fuse/shared/open/handle.h"
 
-/* commit_await for every handle of a node that has something on its way, has deferred changes, or has not created its file yet. Failures are the handles' own
+/* commit_settle for a handle of the node that has something on its way, has deferred changes, or has not created its file yet. Failures are the handles' own
  * business and not told. */
 void handles_settle(struct inode *n, struct call *c, call_then *then);
 bool handles_unsettled(const struct inode *n);
@@ -17,7 +17,7 @@ struct handle *handle_of_shard(const struct inode *n);
 /* A handle of a file below the directory whose creation is buffered, or NULL. */
 struct handle *handle_created_below(const struct mount *m, const struct inode *dir);
 
-/* A call for a file first waits until these handles of this mount have committed (commit_await; then check again):
+/* A call for a file first waits until these handles of this mount have committed (commit_settle; then check again):
  *
  *     a closed handle    the kernel does not wait for releases, so `: > f; stat f` would race with the Put of the empty value
  *     a shared one       of another process that may read what it writes, in place: two that work on one file (a database) agree by locks
@@ -29,7 +29,7 @@ struct handle *handle_to_await(const struct inode *n, const struct call *c);
 struct handle *handle_shared(const struct handle *self, const struct call *c);
 /* For an fsync: one that has something buffered, but for a value that another process makes. */
 struct handle *handle_unsynced(const struct inode *n, const struct call *c);
-/* For an open, and for a truncation by path: that, or one whose file is not in the store yet, or what the caller's process buffered. */
+/* For an open, and for a truncation by path: that, or one whose file is not in the store yet. */
 struct handle *handle_unpublished(const struct inode *n, const struct call *c);
 /* For a rename or a link: one that is unsettled, or has writes of the caller or of the file's creator. A program gives
  * a file its name to publish it, and may close it only later. */
@@ -38,24 +38,20 @@ struct handle *handle_before_naming(const struct inode *n, const struct call *c)
 enum rgkv_err handles_naming_error(const struct inode *n, const struct call *c);
 /* Returns the error that keeps acknowledged writes out of the store, among those that an fsync by the caller covers. */
 enum rgkv_err handles_sync_error(const struct inode *n, const struct call *c);
-/* For an open to change the file in place, too: one that was emptied by ftruncate. Else that would come last, and wipe what is written meanwhile. */
-struct handle *handle_emptied(const struct inode *n, const struct call *c);
-/* For a listing of that directory: a closed handle of a file there, or one that has made its file and written nothing yet. */
+/* For a listing of that directory: a closed handle of a file there, or one whose file is not in the store yet. */
 struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, const struct call *c);
 /* For an fsync of that directory: a file there that is not in the store yet. */
 struct handle *handle_uncreated(const struct mount *m, const struct inode *dir, const struct call *c);
 /* A handle with writes from before the call: `locked`, or one of any file that the calling program has written. */
 struct handle *handle_of_holder(const struct handle *locked, const struct call *c);
-/* A value that another process makes and has not closed: nobody sees a part of it, and its Put sets the times. */
-bool handle_is_private(const struct handle *h, const struct call *c);
+/* The handle whose pending Put may take along the mode, owner or times that the call sets, or NULL. */
+struct handle *handle_taking_attrs(const struct call *c);
 /* Programs regard its pending writes as done: they are in place or deferred, or only create the file, or their writer has closed or unlocked. */
 bool handle_is_visible(const struct handle *h);
 /* Any handle with writes that are older than the call, or NULL. */
 struct handle *handle_uncommitted(const struct inode *n, const struct call *c);
 /* A handle with deferred changes (deferred.h) that are older than the call, or NULL. */
 struct handle *handle_deferring(const struct inode *n, const struct call *c);
-/* Returns another handle with acknowledged writes in place, or NULL. A change through `self` must not overtake them. */
-struct handle *handle_buffering(const struct handle *self);
 /* It and another one work on the file in place: then the order of their writes counts, and each is committed at once. */
 bool handle_contends(const struct handle *h);
 

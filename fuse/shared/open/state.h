@@ -5,6 +5,7 @@
 
 #include "fuse/core/state/budget.h"
 #include "fuse/core/state/mount.h"
+#include "fuse/shared/open/margin.h"
 #include "fuse/shared/open/numbers.h"
 
 /* What open files need in order to follow the locks of their programs (lock/refresh.h). */
@@ -17,6 +18,11 @@ struct refresh_state {
     struct handle *paged; /* Open files through which the kernel may have pages; the buffered ones last. */
 };
 
+struct known_margin { /* margins.h */
+    uint64_t node_id;
+    struct margin margin;
+};
+
 struct shared_mount {
     struct lock_driver *lock_driver;   /* lock/driver.h */
     struct owner_driver *owner_driver; /* owner/driver.h */
@@ -26,20 +32,22 @@ struct shared_mount {
     struct replaced *replaced;         /* replaced.h; NULL until it is needed. */
     struct numbers numbers;
     struct refresh_state refresh;
-    struct handle *dirty;      /* Open files with writes that are buffered or in flight (dirty.h). */
-    uv_timer_t idle;           /* Runs while `dirty` is not empty. */
-    uv_timer_t renew_timer;    /* Runs while a file in `dirty` may have a multipart upload. */
-    struct handle *mapped;     /* Open files with `may_be_mapped` (handle.h). */
-    uint64_t ahead_bytes;      /* The most that the prefetched blocks take (ahead.h). */
-    uint64_t orphan_bytes;     /* Bytes in unlinked files that are open (orphan.h). */
-    uint64_t refused_bytes;    /* Bytes in copies of pages that are not stored (refused_pages.h). */
-    uint64_t multipart_bytes;  /* Bytes in pieces of values that are being sent (multipart.h). */
-    unsigned background;       /* The work that an unmount waits for: commits, and what holds them back. */
+    struct handle *dirty;     /* Open files with writes that are buffered or in flight (dirty.h). */
+    struct handle *holds;     /* Open files with a hold (hold.h). */
+    uv_timer_t idle;          /* Runs while one of those lists is not empty. */
+    uv_timer_t renew_timer;   /* Runs while a file in `dirty` may have a multipart upload. */
+    struct handle *mapped;    /* Open files with `may_be_mapped` (handle.h). */
+    uint64_t ahead_bytes;     /* The most that the prefetched blocks take (ahead.h). */
+    uint64_t orphan_bytes;    /* Bytes in unlinked files that are open (orphan.h). */
+    uint64_t refused_bytes;   /* Bytes in copies of pages that are not stored (refused_pages.h). */
+    uint64_t multipart_bytes; /* Bytes in pieces of values that are being sent (multipart.h). */
+    unsigned background;      /* The work that an unmount waits for: commits, and what holds them back. */
 
     struct budget resident_heads, cached_heads; /* heads.h */
     struct budget write_buffers, growth;        /* dirty.h */
     struct budget dir_rounds;                   /* ops/dirhandle.h */
     unsigned open_dirs;
+    struct known_margin margins[256];
 };
 
 #endif

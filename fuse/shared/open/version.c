@@ -61,25 +61,27 @@ static const struct handle *reader_through(const struct inode *n, uint64_t id)
     return h;
 }
 
-/* True if all open files with this id show the version that the thread must see. */
-static bool suits(const struct inode *n, uint64_t id, const struct kv_attr *a, int tid)
+/* Returns an open file with a hidden value, through the node id `id`, or through any if that is 0. */
+static const struct handle *value_writer(const struct inode *n, uint64_t id)
 {
-    const struct handle *h;
-    for (h = n->dirty; h; h = h->dirty.node_next)
-        if (is_open(h, id) && handle_hides_value(h) && !handle_used_by(h, tid))
-            return false;
-    for (h = version_has_old_readers(n, a) && !is_live(n, id) ? n->handles : NULL; h; h = h->node_next)
-        if (is_open(h, id) && reads_old(h, a))
-            return false;
-    return true;
+    const struct handle *h = n->dirty;
+    while (h && !(is_open(h, id ? id : h->node_id) && handle_hides_value(h)))
+        h = h->dirty.node_next;
+    return h;
 }
 
-static const struct handle *own_value(const struct inode *n, int tid)
+static bool has_old_reader(const struct inode *n, uint64_t id, const struct kv_attr *a)
 {
-    const struct handle *h;
-    for (h = n->dirty; h && !(!h->released && handle_hides_value(h) && handle_used_by(h, tid)); h = h->dirty.node_next)
-        ;
+    const struct handle *h = version_has_old_readers(n, a) && !is_live(n, id) ? n->handles : NULL;
+    while (h && !(is_open(h, id) && reads_old(h, a)))
+        h = h->node_next;
     return h;
+}
+
+/* True if all open files with this id show the stored version `a`. */
+static bool suits(const struct inode *n, uint64_t id, const struct kv_attr *a)
+{
+    return !value_writer(n, id) && !has_old_reader(n, id, a);
 }
 
 /* ---- retries after ESTALE ----
@@ -104,7 +106,7 @@ static bool is_unused_alias(const struct call *c)
     return !h && c->node_id != c->node->id;
 }
 
-static bool is_retry(const struct call *c)
+bool version_is_retry(const struct call *c)
 {
     return may_be_retry(c, c->node) && (call_thread(c) || is_unused_alias(c));
 }
@@ -128,30 +130,29 @@ static const struct handle *lmdb_reader(const struct call *c, const struct inode
 
 static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 {
-    int tid = call_thread(c);
-    const struct handle *own = own_value(n, tid), *live = live_handle(n), *reader = lmdb_reader(c, n, a);
+    const struct handle *writer = value_writer(n, 0), *live = live_handle(n), *reader = lmdb_reader(c, n, a);
     if (may_be_retry(c, n))
         return inode_alias_new(&c->m->inodes, n);
-    if (own)
-        return own->node_id;
     if (reader)
         return reader->node_id;
-    if (live && suits(n, live->node_id, a, tid))
+    if (live && suits(n, live->node_id, a))
         return live->node_id;
-    if (suits(n, n->id, a, tid))
+    if (writer)
+        return writer->node_id;
+    if (suits(n, n->id, a))
         return n->id;
     for (const struct alias *s = n->aliases; s; s = s->next)
-        if (suits(n, s->id, a, tid))
+        if (suits(n, s->id, a))
             return s->id;
     return inode_alias_new(&c->m->inodes, n);
 }
 
-static bool has_versions(const struct mount *m) { return m->options->cache_s == 0 && !m->options->reexport; }
+bool version_is_kept(const struct mount *m) { return m->options->cache_s == 0 && !m->options->reexport; }
 
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a)
 {
     bool one =
-        !has_versions(c->m) || n->type != KV_FILE || inode_removed_here(n) || (!n->handles && !may_be_retry(c, n));
+        !version_is_kept(c->m) || n->type != KV_FILE || inode_removed_here(n) || (!n->handles && !may_be_retry(c, n));
     uint64_t id = one ? n->id : choose(c, n, a);
     if (id != n->id)
         inode_alias_lookup(&c->m->inodes, n, id);
@@ -161,19 +162,21 @@ uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *
 static bool fits(const struct call *c, int flags, const struct kv_attr *a)
 {
     if (flags & O_TRUNC)
-        return !reader_through(c->node, c->node_id);
+        return !reader_through(c->node, c->node_id) && !value_writer(c->node, c->node_id);
+    if ((flags & O_ACCMODE) == O_WRONLY)
+        return !has_old_reader(c->node, c->node_id, a);
     const struct handle *reader = lmdb_reader(c, c->node, a);
     if (reader && reader->node_id == c->node_id)
         return true;
-    return suits(c->node, c->node_id, a, call_thread(c)) && (a->size == *inode_kernel_size(c->node, c->node_id) ||
-                                                             (flags & O_ACCMODE) != O_RDONLY || live_handle(c->node));
+    return suits(c->node, c->node_id, a) && (a->size == *inode_kernel_size(c->node, c->node_id) ||
+                                             (flags & O_ACCMODE) != O_RDONLY || live_handle(c->node));
 }
 
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
 {
-    if (!has_versions(c->m) || inode_removed_here(c->node))
+    if (!version_is_kept(c->m) || inode_removed_here(c->node))
         return true;
-    bool ok = is_retry(c) || fits(c, flags, a);
+    bool ok = version_is_retry(c) || fits(c, flags, a);
     if (ok)
         retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
     else
@@ -270,7 +273,8 @@ bool version_caller_writes(const struct call *c)
 void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st)
 {
     const struct inode *n = c->node;
-    if (!has_versions(c->m) || own_value(n, call_user(c)) || is_live(n, c->node_id) || !version_has_old_readers(n, a))
+    if (!version_is_kept(c->m) || value_writer(n, c->node_id) || is_live(n, c->node_id) ||
+        !version_has_old_readers(n, a))
         return;
     const struct handle *h = old_reader(n, c->node_id, a, has_pages);
     if (!h && !caller_moves_on(c, a))
@@ -285,7 +289,7 @@ void version_shown(const struct call *c, const struct kv_attr *a, struct stat *s
 
 /* ---- reads ---- */
 
-static bool keeps_version(const struct handle *h) { return !handle_may_write(h) && has_versions(h->m); }
+static bool keeps_version(const struct handle *h) { return !handle_may_write(h) && version_is_kept(h->m); }
 
 void version_save(struct handle *h)
 {

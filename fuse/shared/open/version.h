@@ -4,11 +4,13 @@
  * which exist once for each node id. So a file has one id while all its open files show the same value, and an alias
  * (struct alias) only while they do not:
  *
- *   LOOKUP              returns the first id through which no open file shows another value than the current one
- *   OPEN to read        fails with ESTALE if the value was replaced since the lookup, and has another size or still has
- *                       readers. The kernel looks the name up again, and gets an alias for this thread alone
- *   O_TRUNC, truncate   fail likewise if others read the file through this id, because the kernel drops its pages. A
- *                       truncation to another size than 0 is a change in place, so the readers get that size
+ *   LOOKUP              returns the id of a hidden value's writer, so that stat(2) shows its progress. Otherwise it is
+ *                       the first id through which no open file shows another value than the current one
+ *   OPEN to read        fails with ESTALE if the id has a hidden value. It also fails if the value was replaced since the
+ *                       lookup, and has another size or still has readers. The kernel looks the name up again, and gets
+ *                       an alias for this thread alone
+ *   O_TRUNC, truncate   fail likewise if others read the file or write a value through this id, because the kernel drops
+ *                       its pages. A truncation to another size than 0 is a change in place, so readers get that size
  *
  * A value that only grew, or that this mount changed in place, counts as the same: its readers continue in the new
  * version, and the kernel drops the pages that a write changes. A file that is open with O_RDWR is "live": its open
@@ -40,6 +42,8 @@ static inline const struct pin *version_of_pages(const struct read_version *v)
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a);
 /* True if the call may open or truncate the file through its node id. Otherwise the reply is ESTALE. */
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a);
+bool version_is_retry(const struct call *c); /* True if the call repeats one that version_fits() has refused. */
+bool version_is_kept(const struct mount *m); /* False with `cache` or `reexport`, where each file has only one id. */
 /* Pins the version `a`, which begins with `head`, for a handle that was just opened to read. */
 void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head);
 /* For fstat: if the file was replaced while it is read through this id, puts the old size and times into `st`. */

@@ -10,9 +10,10 @@ void writeback_block(struct mount *m, struct inode *n)
     n->writeback_blocks++;
 }
 
-/* Skips stalled commits: they are Patches, which bring no name back. */
-static bool is_drained(const struct mount *m, const struct inode *top)
+/* Skips stalled commits, which bring no name back: a removal has first given up a stalled creation. */
+static bool is_drained(const struct call *waiter, const struct inode *top)
 {
+    const struct mount *m = waiter->m;
     for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next)
         if (handle_committing(h) && !h->commit.stall && inode_below(h->node, top))
             return false;

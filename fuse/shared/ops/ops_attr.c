@@ -20,7 +20,7 @@
 static void reply_absent(struct call *c)
 {
     struct stat st;
-    if (attr_seen_by(c->m, c->node, NULL, call_user(c), &st) || attr_detached(c->m, c->node, &st))
+    if (attr_seen_by(c->m, c->node, NULL, c->node_id, &st) || attr_detached(c->m, c->node, &st))
         call_reply_attr(c, &st);
     else
         call_reply_errno(c, ESTALE);
@@ -70,7 +70,7 @@ static void reply_attributes(struct call *c, const struct client_effect *e, bool
         reply_failure(c, e);
     else {
         attr_seen(c->m, n, &e->reply->attr);
-        attr_seen_by(c->m, n, &e->reply->attr, call_user(c), &st);
+        attr_seen_by(c->m, n, &e->reply->attr, c->node_id, &st);
         if (!newest)
             show_version(c, &e->reply->attr, &st);
         timeouts_for_getattr(c, &e->reply->attr);
@@ -84,7 +84,7 @@ static void writer_getattr_done(struct call *c, const struct client_effect *e) {
 void ops_reply_root(struct call *c)
 {
     struct stat st;
-    attr_seen_by(c->m, c->node, &c->node->last, call_user(c), &st);
+    attr_seen_by(c->m, c->node, &c->node->last, c->node_id, &st);
     timeouts_for_root(c);
     reply_with_timeout(c, &st);
 }
@@ -105,7 +105,7 @@ static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(c, err, why);
     else if (h)
-        commit_await_briefly(h, c, getattr_closed);
+        commit_settle_briefly(h, c, getattr_closed);
     else if (!c->node->orphan && version_caller_writes(c))
         call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, writer_getattr_done);
     else
@@ -119,15 +119,13 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (!c)
         return;
     c->is_getattr = true;
-    /* lseek to the end, also of somebody whose parent or child writes through the same descriptor */
+    /* lseek to the end */
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
     if (h && !h->fresh.buffered)
         pin_sought_end(&h->version.pin);
     /* A buffered read also asks first. Newer kernels turn each error of a page into EIO. */
     if (h && h->fresh.buffered && lock_file_health(c->m, c->node) == LOCK_LOST)
         lock_report_refused_read(c);
-    else if (h && handle_is_dirty(h) && !h->commit.failed && !handle_used_by(h, call_user(c)))
-        commit_await_briefly(h, c, getattr_closed);
     else
         getattr_closed(c, RGKV_OK, "");
 }
@@ -164,7 +162,7 @@ void fs_access(fuse_req_t req, fuse_ino_t ino, int mask)
     struct call *c = ops_begin_node(req, ino, "access", sizeof *c);
     struct handle *h = handle_deferring(n, c);
     if (h)
-        commit_await(h, c, access_ask);
+        commit_settle(h, c, access_ask);
     else
         access_ask(c, RGKV_OK, "");
 }

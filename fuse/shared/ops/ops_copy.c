@@ -56,7 +56,7 @@ static bool source_of(fuse_req_t req, const struct virtual_tree *tree, fuse_ino_
 static bool can_clone(const struct clone_source *from, const struct handle *to)
 {
     bool itself = !from->snapshot && from->clone.ino == to->node->ino;
-    return !itself && has_its_name(to->node) && !to->node->write_loss;
+    return !itself && has_its_name(to->node) && !to->node->write_loss && (!to->node->has_hold || to->hold.number);
 }
 
 /* True if the call may make the copy the source's bytes up to `end`. */
@@ -106,6 +106,7 @@ static void copy_send(struct copy_call *c, const struct clone_source *from)
                            .mode = dirty_mode(to, &c->call),
                            .uid = to->dirty.uid,
                            .gid = to->dirty.gid,
+                           .hold = to->hold.number,
                            .flags = KV_CLONE | KV_UNCLOSED};
     if (c->result.size < from->size) {
         q.flags |= KV_TRUNCATE;

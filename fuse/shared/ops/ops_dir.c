@@ -80,6 +80,13 @@ static void serve(struct call *call, enum rgkv_err err, const char *why)
         dirhandle_more(c->dir.d, &c->dir, serve);
 }
 
+/* A listing includes new files. A stat of the directory has already shown the times of their creations (attr.c). */
+static void store_for_listing(struct handle *h, struct call *call, call_then *then)
+{
+    h->dirty.parent_ns = (int64_t)h->opened.wall_ns;
+    commit_settle_briefly(h, call, then);
+}
+
 static void list(struct call *call, enum rgkv_err err, const char *why)
 {
     struct readdir_call *c = (struct readdir_call *)call;
@@ -87,7 +94,7 @@ static void list(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (unlisted)
-        commit_await_briefly(unlisted, call, list); /* the listing includes newly created files */
+        store_for_listing(unlisted, call, list);
     else
         dirhandle_more(c->dir.d, &c->dir, serve);
 }
@@ -123,7 +130,7 @@ static void dir_synced(struct call *c, enum rgkv_err err, const char *why)
     if (err || !h)
         call_reply_err(c, err, why);
     else
-        commit_await(h, c, dir_synced);
+        commit_settle(h, c, dir_synced);
 }
 
 void fs_fsyncdir(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)

@@ -9,6 +9,7 @@
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/shared/open/siblings.h"
+#include "fuse/shared/open/unfinished.h"
 #include "fuse/shared/ops/ops.h"
 
 struct fallocate_call {
@@ -78,7 +79,7 @@ static void patched(struct call *call, const struct client_effect *e)
 static void patch(struct fallocate_call *c)
 {
     struct call *call = &c->call;
-    struct kv_request q = {.op = KV_PATCH, .span = {c->from, MAX(c->to, c->size_min)}};
+    struct kv_request q = {.op = KV_PATCH, .span = {c->from, MAX(c->to, c->size_min)}, .hold = c->h->hold.number};
     q.flags = KV_UNCLOSED | KV_BASE_BEFORE | (c->from < c->to ? KV_PUNCH : 0) | (c->size_min ? KV_GROW : 0);
     if (call->clears_suid)
         q.flags |= KV_CLEAR_SUID;
@@ -110,7 +111,7 @@ static void fetched(struct call *call, const struct client_effect *e)
         patch(c);
 }
 
-static bool is_unblocked(const struct mount *m, const struct inode *n) { return !inode_writeback_blocked(n); }
+static bool is_unblocked(const struct call *c, const struct inode *n) { return !inode_writeback_blocked(n); }
 
 /* cp(1) punches each hole that it has skipped, and other mounts must not see its copy before the close. */
 static bool punches_behind_new_value(const struct fallocate_call *c)
@@ -130,14 +131,18 @@ static void step(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     } else if (inode_writeback_blocked(call->node)) {
         park(call, call->node, is_unblocked, step);
+    } else if (unfinished_precedes_change(h, false, call, step)) {
+        return;
     } else if (other) {
-        commit_await(other, call, step);
-    } else if (c->left_unsent && !h->pending.buffer.fresh) { /* The value replaces all that is stored. */
-        call_reply_errno(call, 0);
+        commit_settle(other, call, step);
+    } else if (c->left_unsent && (!h->pending.buffer.fresh || h->hold.number)) {
+        call_reply_errno(call, 0); /* The value replaces all that is stored, or nobody else can have filled the file. */
     } else if (!c->left_unsent && handle_is_dirty(h)) {
         commit_own(h, call, step);
     } else if (call->node->orphan) {
         change_orphan(c);
+    } else if (h->hold.number) { /* A read would wait for the end of this very hold. */
+        patch(c);
     } else {
         struct kv_request q = {.op = KV_GET, .offset = c->from, .length = MIN(c->to - c->from, DATA_BYTES_MAX)};
         q.flags = c->from < c->to ? KV_EXTENT : 0;

@@ -12,7 +12,10 @@
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/core/call/later.h"
 #include "fuse/shared/open/replaced.h"
+#include "fuse/shared/open/commit_timer.h"
+#include "fuse/shared/open/margins.h"
 #include "fuse/shared/open/siblings.h"
+#include "fuse/shared/open/unfinished.h"
 
 static bool opens_for_read(int flags) { return (flags & O_ACCMODE) != O_WRONLY; }
 
@@ -21,6 +24,8 @@ static bool opens_for_read(int flags) { return (flags & O_ACCMODE) != O_WRONLY; 
 struct open_call {
     struct call call;              /* node: the file; of create: the directory */
     struct fuse_file_info fi;
+    bool probed;                   /* it has asked for the margin */
+    uint64_t hold;                 /* of an exclusive creation, until its handle has it */
     uint32_t mode, shard;          /* create */
     char name[KEY_COMPONENT_BYTES_MAX + 1]; /* create */
 };
@@ -71,6 +76,26 @@ static struct handle *open_handle(struct open_call *c, struct inode *n, const st
 /* What it holds is wanted, and comes with the answer if it is small. */
 static bool opens_for_content(int flags) { return opens_for_read(flags) && !(flags & O_TRUNC); }
 
+static void open_emptied(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct open_call *c = (struct open_call *)call;
+    struct handle *h = handle_of(&c->fi);
+    if (err)
+        call_reply_err(call, err, why);
+    if (err || !call_reply_open(call, &c->fi))
+        forget_handle(h);
+}
+
+/* O_TRUNC with O_APPEND begins a log, to which others may append, too. So it is stored before the open returns. */
+static void open_empties(struct open_call *c, struct handle *h)
+{
+    enum rgkv_err err = dirty_resize(h, 0);
+    ASSERT(!err); /* The handle is new. */
+    c->call.changes = true;
+    commit_schedule(h, &c->call);
+    commit_change(h, &c->call, open_emptied);
+}
+
 static void open_reply(struct open_call *c, const struct kv_attr *a, struct bytes head)
 {
     struct handle *h = open_handle(c, c->call.node, a);
@@ -79,6 +104,10 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
         version_opened(h, a, head);
     held_update(h);
     h->dirty.empty = a->size == 0;
+    if (c->fi.flags & O_TRUNC && c->fi.flags & O_APPEND) {
+        open_empties(c, h);
+        return;
+    }
     if (c->fi.flags & O_TRUNC) { /* Linux truncates with O_RDONLY, too */
         dirty_truncate(h, a);
         commit_schedule(h, &c->call);
@@ -150,36 +179,54 @@ static bool needs_no_attributes(const struct open_call *c)
     return appends && c->call.m->options->cache_s == 0 && attr_whole(&c->call.node->last);
 }
 
+static void open_send(struct call *call);
+
+/* The reply also has the attributes, which are all that a write-only descriptor needs. */
+static void open_probed(struct call *call, const struct client_effect *e)
+{
+    margins_note(call->m, call->node, e);
+    if (!e->err && opens_for_content(((struct open_call *)call)->fi.flags))
+        open_send(call);
+    else
+        open_done(call, e);
+}
+
 static void open_send(struct call *call)
 {
     struct open_call *c = (struct open_call *)call;
-    struct kv_request get = {.op = KV_GET, .length = PIN_HEAD_BYTES_MAX}, stat = {.op = KV_STAT};
-    if (needs_no_attributes(c))
+    struct kv_request get = {.op = KV_GET, .length = PIN_HEAD_BYTES_MAX}, stat = {.op = KV_STAT}, probe = margins_probe(BYTES_EMPTY);
+    bool writes = (c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC;
+    if (writes && !c->probed && call->node->ino && margins_open_probes(call->m, call->node)) {
+        c->probed = true;
+        call_ask_node(call, call->node, &probe, open_probed);
+    } else if (needs_no_attributes(c)) {
         open_judge(c, &call->node->last, BYTES_EMPTY);
-    else if (opens_for_content(c->fi.flags))
+    } else if (opens_for_content(c->fi.flags)) {
         call_ask_node(call, call->node, &get, open_fetched);
-    else
+    } else {
         call_ask_node(call, call->node, &stat, open_done);
+    }
 }
 
-static bool opens_to_change(int flags) { return (flags & O_ACCMODE) != O_RDONLY && !(flags & (O_TRUNC | O_APPEND)); }
-
-/* What is buffered here and is to be seen by others becomes real first: a creation, and what is written in place. */
-static struct handle *open_after(const struct open_call *c)
-{
-    struct handle *h = handle_unpublished(c->call.node, &c->call);
-    return !h && opens_to_change(c->fi.flags) ? handle_emptied(c->call.node, &c->call) : h;
-}
-
+/* Waits for unfinished values, and for the commit of a creation and of writes in place. The retry of an open has waited
+ * for the writer's next step before. */
 static void open_begin(struct call *call, enum rgkv_err err, const char *why)
 {
-    struct handle *h = open_after((struct open_call *)call);
-    bool matters = err == RGKV_CANCELLED || !call->node->ino; /* else it is the writer's own trouble */
-    if (err && matters)
+    int flags = ((struct open_call *)call)->fi.flags;
+    bool reads = opens_for_content(flags);
+    if (err && (err == RGKV_CANCELLED || !call->node->ino)) { /* else it is the writer's own trouble */
         call_reply_err(call, err, why);
-    else if (h)
-        commit_await(h, call, open_begin);
-    else if (((struct open_call *)call)->fi.flags & O_TRUNC && call->node->write_loss) /* No write could follow. */
+        return;
+    }
+    (reads ? unfinished_publish_for_read : unfinished_publish_own)(call);
+    if (reads && !version_is_retry(call) && unfinished_awaits_writer(call, open_begin))
+        return;
+    if (unfinished_awaits_hold(call, open_begin))
+        return;
+    struct handle *h = handle_unpublished(call->node, call);
+    if (h)
+        commit_settle(h, call, open_begin);
+    else if (flags & O_TRUNC && call->node->write_loss) /* No write could follow. */
         call_refuse_errno(call, rgkv_err_errno(call->node->write_loss), WRITES_LOST);
     else
         open_send(call);
@@ -215,7 +262,7 @@ void fs_open(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 static void create_reply(struct open_call *c, struct inode *n, struct handle *h)
 {
     struct stat st;
-    if (!attr_seen_by(c->call.m, n, h->dirty.created ? NULL : &n->last, fuse_req_ctx(c->call.req)->pid, &st)) {
+    if (!attr_seen_by(c->call.m, n, h->dirty.created ? NULL : &n->last, n->id, &st)) {
         forget_handle(h); /* cannot be: the handle that was just made creates it */
         inode_forget(&c->call.m->inodes, n->id, 1);
         call_reply_errno(&c->call, EIO);
@@ -252,6 +299,26 @@ static struct kv_attr created_attr(const struct open_call *c, const struct clien
 
 static void create_numbered(struct open_call *c, const struct key *k);
 
+static void create_release(struct call *call)
+{
+    struct open_call *c = (struct open_call *)call;
+    if (c->hold)
+        net_client_hold_end(call->m->client, c->hold);
+}
+
+/* Only after O_EXCL may the first short write be buffered. Other programs have not asked for the creation's result. */
+static void create_holds(struct open_call *c, struct handle *h, const struct client_effect *e)
+{
+    h->margin = (struct margin){e->reply->margin_bytes, mount_now_us(h->m)};
+    margins_note(h->m, h->node, e);
+    if (!c->hold)
+        return;
+    hold_begin(h, c->hold);
+    c->hold = 0;
+    hold_replied(h, c->fi.flags & O_EXCL && !e->request->fence.len);
+    commit_when_idle(h);
+}
+
 static void create_excl_done(struct call *call, const struct client_effect *e)
 {
     struct open_call *c = (struct open_call *)call;
@@ -270,6 +337,7 @@ static void create_excl_done(struct call *call, const struct client_effect *e)
     struct handle *h = create_handle(c, n);
     h->dirty.empty = true;
     close_notice_stored(&h->notice, call, n, e->reply);
+    create_holds(c, h, e);
     create_reply(c, n, h);
 }
 
@@ -298,9 +366,27 @@ static void create_numbers_came(struct call *call, const struct client_effect *e
     create_buffered(c, numbers_next(&call->m->shared->numbers, c->shard));
 }
 
+static void create_probed(struct call *call, const struct client_effect *e)
+{
+    struct open_call *c = (struct open_call *)call;
+    struct key k;
+    enum rgkv_err err = e->err == RGKV_NOT_FOUND ? RGKV_OK : e->err;
+    margins_note(call->m, call->node, e);
+    if (err || (err = tree_child_key(call->node, c->name, &k)))
+        call_reply_err(call, err, e->why);
+    else
+        create_numbered(c, &k);
+}
+
 /* What it is shown to be now it stays, also when it is stored. */
 static void create_numbered(struct open_call *c, const struct key *k)
 {
+    if (!c->probed && margins_open_probes(c->call.m, c->call.node)) {
+        const struct kv_request q = margins_probe(key_bytes_of(k));
+        c->probed = true;
+        call_ask(&c->call, &q, create_probed);
+        return;
+    }
     c->shard = client_key_shard(net_client_engine(c->call.m->client), key_bytes_of(k));
     uint64_t number = numbers_next(&c->call.m->shared->numbers, c->shard);
     if (number)
@@ -323,10 +409,14 @@ void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode,
     struct kv_request q = {.op = KV_PUT, .flags = KV_CREATE_ONLY | KV_UNCLOSED, .key = key_bytes_of(&k),
                            .mode = mode & 07777, .uid = who->uid, .gid = attr_new_gid(c->call.node, who)};
     attr_new_mode(c->call.node, who, &q);
-    if (fi->flags & O_EXCL || (c->call.m->options->acl && attr_passes_acl_on(c->call.node))) /* Only the store inherits lists. */
-        call_ask(&c->call, &q, create_excl_done);
-    else
+    if (!(fi->flags & O_EXCL) && !(c->call.m->options->acl && attr_passes_acl_on(c->call.node))) { /* Only the store inherits lists. */
         create_numbered(c, &k);
+        return;
+    }
+    c->call.release = create_release;
+    q.hold = c->hold = hold_suits(c->call.m, fi->flags) ? net_client_hold_begin(c->call.m->client) : 0;
+    q.asks_margin = true;
+    call_ask(&c->call, &q, create_excl_done);
 }
 
 /* ---- O_TMPFILE ---- */
@@ -449,12 +539,22 @@ static void exit_waits_too_long(struct call *c)
     call_cancel(c); /* the commit goes on */
 }
 
+/* The wait goes on while the cluster is only slow. */
+static void exit_waits(struct call *c)
+{
+    struct exit_call *e = (struct exit_call *)c;
+    if (call_cluster_answers(c) && !e->flush.h->commit.stall)
+        e->limit = later(c, EXIT_WAIT_MS, exit_waits);
+    else
+        exit_waits_too_long(c);
+}
+
 static void flush_exiting(fuse_req_t req, struct handle *h, uint64_t closer)
 {
     struct exit_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
     uint64_t now_us = mount_now_us(h->m);
     bool killed = now_us < caller_of(c->flush.tid, now_us)->dying_until_us; /* a signal that dumps core is no longer to be seen now */
-    c->limit = later(&c->flush.call, killed ? 1 : EXIT_WAIT_MS, exit_waits_too_long);
+    c->limit = later(&c->flush.call, killed ? 1 : EXIT_WAIT_MS, killed ? exit_waits_too_long : exit_waits);
     commit_await(h, &c->flush.call, exit_waited);
 }
 
@@ -465,15 +565,6 @@ static void flush_done(fuse_req_t req, struct handle *h, const struct fuse_file_
     fuse_reply_err(req, close_errno(h));
 }
 
-/* The mount cannot tell the close of a process that it does not see from its exit. So the wait ends once the group has been silent for long. */
-static void unseen_waits(struct call *c)
-{
-    struct exit_call *e = (struct exit_call *)c;
-    e->limit = call_cluster_answers(c) ? later(c, EXIT_WAIT_MS, unseen_waits) : NULL;
-    if (!e->limit)
-        call_cancel(c); /* the commit goes on */
-}
-
 static void unseen_flushed(struct call *c, enum rgkv_err err, const char *why)
 {
     struct exit_call *e = (struct exit_call *)c;
@@ -482,51 +573,19 @@ static void unseen_flushed(struct call *c, enum rgkv_err err, const char *why)
     flushed(c, err, why);
 }
 
+/* The mount cannot tell the close of a process that it does not see from its exit, so the wait has the same limit. */
 static void flush_unseen(fuse_req_t req, struct handle *h, uint64_t closer)
 {
     struct exit_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
-    c->limit = later(&c->flush.call, EXIT_WAIT_MS, unseen_waits);
+    c->limit = later(&c->flush.call, EXIT_WAIT_MS, exit_waits);
     commit_own(h, &c->flush.call, unseen_flushed);
-}
-
-/* The closer has so many descriptors that the search for another one of this file takes steps. The loop serves other
- * calls between them. */
-struct search_call {
-    struct flush_call flush;
-    struct task_status why;
-    long position;
-};
-
-static void search_step(struct call *call)
-{
-    struct search_call *c = (struct search_call *)call;
-    struct handle *h = c->flush.h;
-    if (h->commit.failed) {
-        h->commit.reported = true;
-        call_reply_errno(call, flush_errno(h));
-    } else if (!handle_is_dirty(h)) {
-        call_reply_errno(call, close_errno(h));
-    } else if (!handle_still_open(h, c->flush.tid, c->why, c->flush.closer, &c->position)) {
-        commit_own(h, call, flushed);
-    } else if (c->position) {
-        later(call, 1, search_step);
-    } else {
-        call_reply_errno(call, close_errno(h));
-    }
-}
-
-static void flush_searching(fuse_req_t req, struct handle *h, uint64_t closer, struct task_status why, long position)
-{
-    struct search_call *c = begin_flush(req, "flush", h, closer, sizeof *c);
-    c->why = why;
-    c->position = position;
-    later(&c->flush.call, 1, search_step);
 }
 
 void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
 {
     struct handle *h = handle_of(fi);
     refresh_note_close(h, fuse_req_ctx(req)->pid);
+    h->hold.may_buffer = false; /* A shell closes a duplicate first, and its first write must report errors. */
     if (!h->commit.failed && !handle_is_dirty(h)) {
         flush_done(req, h, fi);
         return;
@@ -534,15 +593,12 @@ void fs_flush(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     int tid = fuse_req_ctx(req)->pid;
     struct task_status why = task_status(tid);
     bool exits = believe(CALLER_EXITS, why.exits);
-    long position = 0;
     if (h->commit.failed) {
         lock_closed(h, fi->lock_owner, tid);
         h->commit.reported |= !exits; /* a child that ends hears nothing: its parent has the file open still */
         fuse_reply_err(req, flush_errno(h));
-    } else if (handle_still_open(h, tid, why, fi->lock_owner, &position) && !position)
+    } else if (handle_still_open(h, tid, why, fi->lock_owner))
         flush_done(req, h, fi);
-    else if (position)
-        flush_searching(req, h, fi->lock_owner, why, position);
     else if (exits)
         flush_exiting(req, h, fi->lock_owner);
     else if (!tid)
@@ -570,6 +626,8 @@ static void synced(struct call *c, enum rgkv_err err, const char *why)
 void fs_fsync(fuse_req_t req, fuse_ino_t ino, int datasync, struct fuse_file_info *fi)
 {
     struct handle *h = handle_of(fi);
+    h->dirty.replaces = false;
+    commit_publish(h);
     if (h->commit.failed && !is_fsync_retry(h)) {
         h->commit.reported = true;
         fuse_reply_err(req, flush_errno(h));

@@ -19,7 +19,7 @@ static void reply(struct call *call, struct inode *n, const struct kv_attr *a)
 {
     struct stat st;
     attr_seen(call->m, n, a);
-    attr_seen_by(call->m, n, a, call_thread(call), &st);
+    attr_seen_by(call->m, n, a, n->id, &st);
     call_reply_entry(call, n, n->id, &st);
 }
 

@@ -144,7 +144,7 @@ static void reply_success(const struct request *r, struct call *c, const struct 
 
 static void decide(const struct request *r, struct call *c);
 
-static bool no_removal_runs(const struct mount *m, const struct inode *n) { return !n->writeback_blocks; }
+static bool no_removal_runs(const struct call *c, const struct inode *n) { return !n->writeback_blocks; }
 
 static void removal_ended(struct call *c, enum rgkv_err err, const char *why)
 {
@@ -294,6 +294,9 @@ static void number_found(struct call *c, const struct client_effect *e)
  * large to become a patch. */
 static void stored(struct call *c, enum rgkv_err err, const char *why)
 {
+    struct handle *creator = handle_creating(c->node);
+    if (!err && creator && !handle_committing(creator))
+        commit_creation_soon(creator); /* A hold would keep the other programs from opening their lock file. */
     if (err == RGKV_CANCELLED || (err && err != RGKV_STALE && needs_number(request_of(c))))
         call_reply_err(c, err, why);
     else if (!needs_number(request_of(c)))
@@ -329,6 +332,8 @@ static void published(struct call *c, enum rgkv_err err, const char *why)
 
 static void serve(const struct request *r)
 {
+    if (lets_others_in(r) && !handle_updates(r->h))
+        commit_publish(r->h);
     if (publishes(r))
         commit_await(r->h, request_begin(r), published);
     else if (sends_writes(r))

@@ -64,10 +64,10 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     n->numbered = found_by_number(a);
     n->kernel_parent = call->node_id;
     attr_seen(m, n, a);
-    attr_seen_by(c->call.m, n, a, call_thread(call), &st);
     uint64_t id = n->type == KV_DIR ? moved_node_id(&m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m))
                   : crossing        ? own_id(&m->inodes, n)
                                     : version_node_id(call, n, a);
+    attr_seen_by(m, n, a, id, &st);
     if (n->type == KV_DIR && elsewhere)
         timeouts_directory_moved(m);
     timeouts_for_lookup(call, c->name, n, id, a);
@@ -100,7 +100,7 @@ static void reply_buffered_entry(struct name_call *c)
     struct inodes *t = &c->call.m->inodes;
     struct inode *n = inode_child(t, c->call.node, c->name);
     struct stat st;
-    if (n && attr_seen_by(c->call.m, n, NULL, call_thread(&c->call), &st)) {
+    if (n && attr_seen_by(c->call.m, n, NULL, n->id, &st)) {
         n->lookups++;
         call_reply_entry(&c->call, n, n->id, &st);
         return;
@@ -172,7 +172,7 @@ static void lookup_fetched(struct call *call, const struct client_effect *e)
     if (!e->err)
         replaced_remember(call->m, retry, &e->reply->attr, e->reply->data);
     if (creator)
-        commit_await(creator, call, lookup_closed);
+        commit_settle(creator, call, lookup_closed);
     else if (e->err == RGKV_IS_DIR || e->err == RGKV_DAMAGED)
         lookup_ask(c, KV_STAT, lookup_done);
     else
@@ -188,8 +188,8 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (h)
-        commit_await_briefly(h, call, lookup_closed);
-    else if (replaced_expected(call->m, call->node) || replaced_retry(call, call->node, c->name))
+        commit_settle_briefly(h, call, lookup_closed);
+    else if ((replaced_expected(call->m, call->node) || replaced_retry(call, call->node, c->name)) && !(n && n->has_hold))
         lookup_ask(c, KV_GET, lookup_fetched);
     else
         lookup_ask(c, KV_STAT, lookup_done);

@@ -14,6 +14,7 @@
 #include "fuse/shared/open/refused_pages.h"
 #include "fuse/shared/open/seek.h"
 #include "fuse/shared/open/siblings.h"
+#include "fuse/shared/open/unfinished.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
 
@@ -267,6 +268,11 @@ static unsigned facts_of(struct read_call *c)
     return facts;
 }
 
+static void read_begin(struct call *call, enum rgkv_err err, const char *why);
+
+/* A read of a page cannot wait for a writer, who may need that page. */
+static bool follows_writer(const struct read_call *c) { return c->choice == READ_NEWEST && !c->of_page; }
+
 static void read_settled(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;
@@ -280,6 +286,8 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
         return;
     }
     c->choice = read_rule(facts_of(c));
+    if (follows_writer(c) && unfinished_awaits_writer(call, read_begin))
+        return;
     c->sequential = !c->seek.whence && ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
     if (c->choice == READ_PINNED && !c->h->node->orphan)
         read_pinned(c);
@@ -298,11 +306,12 @@ static void read_beside_writes(struct read_call *c)
 static void read_begin(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;
+    unfinished_publish_for_read(call);
     struct handle *other = handle_shared(c->h, call);
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (other)
-        commit_await(other, call, read_begin);
+        commit_settle(other, call, read_begin);
     else if (c->direct && direct_read_passes(c->h, c->offset, c->size))
         read_beside_writes(c);
     else

@@ -103,12 +103,15 @@ static void remove_begin(struct call *call, enum rgkv_err err, const char *why)
 {
     struct remove_call *c = (struct remove_call *)call;
     struct inode *n = c->file;
+    struct handle *h = n ? handle_to_store(n) : NULL;
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
-    else if (n && handle_to_store(n))
-        commit_await(handle_to_store(n), call, remove_begin);
+    else if (h && h->commit.stall)
+        commit_give_up(h, call, remove_begin); /* The file has no space to be stored in, and is not wanted any more. */
+    else if (h)
+        commit_await(h, call, remove_begin);
     else if (n && c->op == KV_RMDIR && handle_created_below(call->m, n))
-        commit_await(handle_created_below(call->m, n), call, remove_begin); /* then the directory is not empty */
+        call_reply_errno(call, ENOTEMPTY);
     else {
         if (n)
             call_node2(call, n);
@@ -231,6 +234,8 @@ static void rename_send(struct call *call)
     struct kv_request q = {.op = c->flags & RENAME_EXCHANGE ? KV_EXCHANGE : KV_RENAME, .key = key_bytes_of(&from), .key2 = key_bytes_of(&to)};
     if (c->flags & RENAME_NOREPLACE)
         q.flags |= KV_CREATE_ONLY;
+    if (c->crosses && c->source && hold_of(c->source)) /* The kernel has locked the file, so its hold goes along. */
+        q.hold = hold_of(c->source)->hold.number;
     call_ask(call, &q, rename_done);
 }
 
@@ -269,7 +274,7 @@ static void source_settled(struct call *call, enum rgkv_err err, const char *why
         return;
     }
     if (c->target && c->target->type == KV_DIR && handle_created_below(call->m, c->target)) {
-        commit_await(handle_created_below(call->m, c->target), call, source_settled); /* then the directory is not empty */
+        commit_settle(handle_created_below(call->m, c->target), call, source_settled); /* then the directory is not empty */
         return;
     }
     writeback_block(call->m, c->source);

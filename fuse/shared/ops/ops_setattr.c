@@ -1,7 +1,6 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-#include "fuse/core/call/park.h"
 #include "fuse/core/call/root.h"
 #include "fuse/core/inode/creation.h"
 #include "fuse/shared/open/attr.h"
@@ -13,7 +12,9 @@
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/race.h"
 #include "fuse/shared/open/refused_pages.h"
+#include "fuse/shared/open/commit_timer.h"
 #include "fuse/shared/open/siblings.h"
+#include "fuse/shared/open/unfinished.h"
 
 /* setattr in up to three steps, each only if it is needed: the size, what is buffered (so that its Put does not undo new times), and
  * mode, owner and times. */
@@ -25,7 +26,6 @@ struct setattr_call {
     struct call call;              /* node: the file */
     struct handle *h;              /* of ftruncate; or NULL */
     bool resize;
-    bool old_known;                /* ftruncate(fd, 0): what the file held */
     uint64_t size;
     uint32_t set;                  /* KV_SET_* still to do */
     bool clears;                   /* setuid and setgid go, still to do */
@@ -91,7 +91,7 @@ static void set_done(struct call *c, const struct client_effect *e)
         call_reply_err(c, e->err, e->why);
     else if (e->reply->has_attr && attr_whole(&e->reply->attr)) {
         attr_seen(c->m, c->node, &e->reply->attr);
-        attr_seen_by(c->m, c->node, &e->reply->attr, call_user(c), &st);
+        attr_seen_by(c->m, c->node, &e->reply->attr, c->node_id, &st);
         call_reply_attr(c, &st);
     } else
         ops_reply_getattr(c);
@@ -215,10 +215,19 @@ static bool suid_would_go(const struct setattr_call *c, const struct handle *h)
     return h->dirty.clear_suid && c->set & KV_SET_MODE && c->mode & (S_ISUID | S_ISGID);
 }
 
-static bool commit_comes_first(const struct setattr_call *c, const struct handle *h)
+static struct deferred_attrs deferred_of(const struct setattr_call *c, uint32_t set)
 {
-    bool inherits = h->dirty.created && (c->set || c->clears) && attr_passes_acl_on(inode_parent(c->call.node));
-    return inherits || suid_would_go(c, h) || (!handle_is_private(h, &c->call) && (c->set & SET_TIMES || (h->dirty.created && (c->set || c->clears))));
+    return (struct deferred_attrs){.set = set, .mode = c->mode, .uid = c->uid, .gid = c->gid, .atime_ns = c->atime_ns,
+                                   .mtime_ns = c->mtime_ns, .ctime_ns = mount_wall_ns()};
+}
+
+/* The times of a hidden value go with its Put, so that no touch(1) publishes a running copy. */
+static void join_times(struct setattr_call *c, struct handle *h)
+{
+    const struct deferred_attrs times = deferred_of(c, c->set & SET_TIMES);
+    dirty_defer_attrs(h, &c->call, &times);
+    note_in_creation(c, times.set);
+    c->set &= ~(uint32_t)SET_TIMES;
 }
 
 static void set_after_buffers(struct call *call, enum rgkv_err err, const char *why)
@@ -237,38 +246,38 @@ static void set_after_buffers(struct call *call, enum rgkv_err err, const char *
         join_creation(c, h);
     if (h && c->now)
         c->set &= ~(uint32_t)SET_TIMES; /* its Put sets the time */
-    if (h && commit_comes_first(c, h))
+    if (h && c->set & SET_TIMES && handle_is_hidden(h) && dirty_takes_attrs(h))
+        join_times(c, h);
+    if (h && (suid_would_go(c, h) || c->set & SET_TIMES))
         commit_await(h, &c->call, set_send);
+    else if (h && h->dirty.created && (c->set || c->clears))
+        commit_settle(h, &c->call, set_send);
     else
         set_send(&c->call, RGKV_OK, "");
 }
 
-/* With -o commit=close: the handle whose Put can take the attributes along, or NULL. */
+/* Returns the handle whose Put takes the attributes along, or NULL. */
 static struct handle *deferring_handle(const struct setattr_call *c)
 {
     const struct call *call = &c->call;
-    struct handle *h = call->node->dirty;
     bool sets_suid = c->set & KV_SET_MODE && c->mode & (S_ISUID | S_ISGID);
-    if (call->m->options->commit != COMMIT_CLOSE || c->resize || sets_suid || !h || h->dirty.node_next)
+    if (c->resize || sets_suid || lock_file_health(call->m, call->node) == LOCK_LOST)
         return NULL;
-    if (call->node->last.security || attr_passes_acl_on(inode_parent(call->node))) /* The mode depends on a list. */
-        return NULL;
-    if (call->node->orphan || !dirty_takes_attrs(h) || handle_contends(h) || lock_file_health(call->m, call->node) == LOCK_LOST)
-        return NULL;
-    return handle_used_by(h, call_user(call)) ? h : NULL;
+    return handle_taking_attrs(call);
 }
 
 /* The kernel keeps the reply only with -o cache. Otherwise the attributes that were seen last are good enough. */
 static void set_deferred(struct setattr_call *c, struct handle *h)
 {
     struct call *call = &c->call;
-    struct deferred_attrs attrs = {.set = c->set, .mode = c->mode, .uid = c->uid, .gid = c->gid, .atime_ns = c->atime_ns,
-                                   .mtime_ns = c->mtime_ns, .clears_suid = c->clears, .ctime_ns = mount_wall_ns()};
+    struct deferred_attrs attrs = deferred_of(c, c->set);
     struct stat st;
+    attrs.clears_suid = c->clears;
     dirty_defer_attrs(h, call, &attrs);
+    h->pending.deferred.any = true;
     note_in_creation(c, needs_owner(c) ? c->set : 0);
     bool known = call->m->options->cache_s == 0 && (h->dirty.created || attr_whole(&call->node->last));
-    if (known && attr_seen_by(c->call.m, call->node, h->dirty.created ? NULL : &call->node->last, call_user(call), &st))
+    if (known && attr_seen_by(c->call.m, call->node, h->dirty.created ? NULL : &call->node->last, call->node_id, &st))
         call_reply_attr(call, &st);
     else
         ops_reply_getattr(call);
@@ -307,41 +316,7 @@ static void resize_done(struct call *call, const struct client_effect *e)
     resized(call, e->err, e->why);
 }
 
-static void resize_handle(struct call *call, enum rgkv_err err, const char *why);
-
-static void truncated_fetched(struct call *call, const struct client_effect *e)
-{
-    struct setattr_call *c = (struct setattr_call *)call;
-    if (e->err && e->err != RGKV_NOT_FOUND) {
-        call_reply_err(call, e->err, e->why);
-        return;
-    }
-    c->old_known = true;
-    if (!e->err) {
-        const struct kv_attr *a = &e->reply->attr;
-        c->h->pending.buffer.truncated = (struct truncated_file){.known = true, .version = a->version, .ino = a->ino, .size = a->size};
-    }
-    resize_handle(call, RGKV_OK, "");
-}
-
-/* Only what is there now goes: others may append until it is committed. */
-static void truncated_ask(struct call *call, enum rgkv_err err, const char *why)
-{
-    if (err)
-        resize_handle(call, err, why);
-    else if (!direct_is_idle(call->m, call->node)) /* A Patch stored after the STAT would survive the truncation. */
-        park(call, call->node, direct_is_idle, truncated_ask);
-    else
-        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, truncated_fetched);
-}
-
-/* One that began on an empty file does not know what others have appended to that since. */
-static bool knows_what_goes(const struct handle *h)
-{
-    return write_buffer_is_value(&h->pending.buffer) && !(h->pending.buffer.fresh && h->pending.buffer.written);
-}
-
-/* ftruncate: to 0 it is buffered like O_TRUNC, else it is a Patch at once. */
+/* ftruncate(2) is stored at once: as a Put if it empties the file or belongs to a new value, else as a Patch. */
 static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
 {
     struct setattr_call *c = (struct setattr_call *)call;
@@ -350,16 +325,10 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
         return;
     }
-    if (handle_buffering(h)) {
-        commit_await(handle_buffering(h), call, resize_handle);
+    if (unfinished_precedes_change(h, false, call, resize_handle))
         return;
-    }
     if (!c->size && handle_deferring(call->node, call) == h) { /* An empty value may not be sent, but the attributes must. */
         commit_own(h, call, resize_handle);
-        return;
-    }
-    if (!c->size && !c->old_known && !knows_what_goes(h)) {
-        commit_own(h, call, truncated_ask);
         return;
     }
     err = dirty_resize(h, c->size);
@@ -376,10 +345,7 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
         return;
     }
     commit_schedule(h, &c->call);
-    if (c->size || c->call.m->options->commit == COMMIT_WRITE || handle_contends(h))
-        commit_change(h, &c->call, resized);
-    else
-        resized(&c->call, RGKV_OK, "");
+    commit_change(h, &c->call, resized);
 }
 
 static void resize_path_send(struct call *call, enum rgkv_err err, const char *why)
@@ -400,9 +366,12 @@ static void resize_path_send(struct call *call, enum rgkv_err err, const char *w
 /* What was written before comes before. */
 static void resize_path(struct call *call, enum rgkv_err err, const char *why)
 {
+    unfinished_publish_own(call);
+    if (hold_of(call->node)) /* The kernel has locked the file, so the holder could not finish. */
+        commit_end_hold(hold_of(call->node));
     struct handle *h = handle_unpublished(call->node, call);
     if (!err && h)
-        commit_await(h, call, resize_path);
+        commit_settle(h, call, resize_path);
     else
         resize_path_send(call, err, why);
 }

@@ -13,7 +13,10 @@
 #include "fuse/core/call/failed_write.h"
 #include "fuse/core/call/park.h"
 #include "fuse/core/call/sleep.h"
+#include "fuse/shared/open/commit_timer.h"
+#include "fuse/shared/open/margins.h"
 #include "fuse/shared/open/siblings.h"
+#include "fuse/shared/open/unfinished.h"
 
 struct write_call {
     struct call call;              /* node: the file */
@@ -25,6 +28,8 @@ struct write_call {
     bool synchronous;              /* O_SYNC, O_DSYNC, RWF_SYNC, RWF_DSYNC or a mount with -o sync */
     bool direct;                   /* O_DIRECT */
     bool alone;                    /* it gets a request of its own, and bypasses the write buffer */
+    bool probed;                   /* it has asked for a margin */
+    bool fits;                     /* a margin covers it, so it may return before the store has it */
     enum rgkv_err refusal;         /* its error, while the kernel drops its pages */
 };
 
@@ -39,6 +44,7 @@ static void write_release(struct call *call)
         refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);
     buf_release(&c->data);
     c->h->direct.writes--;
+    park_check(call->m); /* A reader may wait for the writer's next step. */
     handle_unref(c->h);
 }
 
@@ -141,7 +147,7 @@ static void write_append_done(struct call *call, const struct client_effect *e)
 
 static void write_orphan(struct write_call *c);
 
-static bool is_unblocked(const struct mount *m, const struct inode *n) { return !inode_writeback_blocked(n); }
+static bool is_unblocked(const struct call *c, const struct inode *n) { return !inode_writeback_blocked(n); }
 
 /* One write, one Append: exactly once, never buffered, the offset is the store's. Beside a removal or a rename it waits, and goes to the
  * orphan or to the new name. */
@@ -163,6 +169,7 @@ static void write_append(struct call *call, enum rgkv_err err, const char *why)
     struct kv_request q = {.op = KV_APPEND, .flags = call->clears_suid ? KV_CLEAR_SUID : 0, .data = data_of(c), .mode = dirty_mode(c->h, call),
                            .uid = c->h->dirty.uid, .gid = c->h->dirty.gid};
     q.flags |= KV_UNCLOSED;
+    q.hold = c->h->hold.number;
     if (handle_has_pending(c->h)) /* The append carries the buffered creation. */
         call->stamp = MIN(call->stamp, c->h->pending.stamp);
     call->bypasses_buffer = true;
@@ -190,7 +197,7 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
     c->alone = true;
     if (err)
         write_ended(call, err, why);
-    else if (!direct_may_send(call->m, call->node))
+    else if (!direct_may_send(call, call->node))
         park(call, call->node, direct_may_send, write_through);
     else if (call->node->orphan)
         write_orphan(c);
@@ -198,43 +205,61 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
         direct_send(c->h, call, c->offset, data_of(c), c->of_map, write_through_done);
 }
 
-/* True if a short write may be buffered. Even with -o commit=close, it ends a visible new value of a program that uses
- * locks: that file may be the journal of a locked one, and a late refusal would prevent the rollback. */
+/* True if a short write may be buffered. That is not so in a visible new value of a program that uses locks, not even
+ * with -o commit=close: that file may be the journal of a locked one, and a late refusal would prevent the rollback.
+ *
+ * While another descriptor holds the file, the write would have to wait for it. If both have the same node id, the
+ * write would keep the kernel's lock meanwhile, which the holder needs to finish. */
 static bool defers_short_write(struct handle *h)
 {
+    if (dirty_awaits_hold(h) && hold_of(h->node)->node_id == h->node_id)
+        return true;
+    if (h->m->options->commit != COMMIT_CLOSE)
+        return hold_may_buffer(h) && !refresh_opener_uses_locks(h);
     bool is_visible_value = write_buffer_is_value(&h->pending.buffer) && !handle_hides_value(h);
-    return h->m->options->commit == COMMIT_CLOSE && !(is_visible_value && refresh_opener_uses_locks(h));
+    return !(is_visible_value && refresh_opener_uses_locks(h));
 }
 
 /* True if the write must wait for its commit. The pages of a mapping do, because the program may sync or read them
  * through another descriptor than the kernel has chosen. */
 static bool commits_at_once(const struct write_call *c, bool is_short)
 {
-    bool is_behind_unanswered = handle_has_pending(c->h) && c->h->pending.unanswered;
-    return c->synchronous || c->call.m->options->commit == COMMIT_WRITE || appends(c) || c->of_map || handle_contends(c->h) ||
-           (is_short && !defers_short_write(c->h)) || is_behind_unanswered;
+    struct handle *h = c->h;
+    bool is_behind_unanswered = handle_has_pending(h) && h->pending.unanswered;
+    bool contends = handle_contends(h) && !handle_hides_value(h) && h->hold.state != HOLD_OPEN;
+    return c->synchronous || h->m->options->commit == COMMIT_WRITE || appends(c) || c->of_map || contends ||
+           (is_short && !defers_short_write(h)) || is_behind_unanswered;
 }
 
-/* Frees the buffer of a new value by a multipart upload, because a commit would publish half a file. The write is in
+/* Ends a write that a new value lacks, so the value must not be stored. A signal is no such end: programs try again. */
+static void value_write_failed(struct write_call *c, enum rgkv_err err, const char *why)
+{
+    if (err != RGKV_CANCELLED || c->call.timed_out)
+        commit_fail_value(c->h, err == RGKV_CANCELLED ? RGKV_UNKNOWN : err);
+    write_fail(c, err, why);
+}
+
+/* Sends the buffer of a new value as a multipart upload, because a commit would publish half a file. The write is in
  * the buffer already, so a signal only ends the wait. */
 static void write_upload(struct call *call, enum rgkv_err err, const char *why)
 {
     struct write_call *c = (struct write_call *)call;
     const struct batch *pending = &c->h->pending;
-    if (err && err != RGKV_CANCELLED)
-        call_reply_err(call, err, why);
-    else if (!err && pending->buffer.n)
-        commit_make_room(c->h, call, write_upload);
-    else if (!err && pending->upload && multipart_busy(pending->upload))
+    if (err && (err != RGKV_CANCELLED || call->timed_out)) {
+        value_write_failed(c, err, why);
+    } else if (!err && write_buffer_is_value(&pending->buffer) && pending->buffer.n) {
+        commit_upload(c->h, c->fits, call, write_upload);
+    } else if (!err && pending->upload && !multipart_is_stored(pending->upload)) {
         multipart_wait(pending->upload, true, call, write_upload);
-    else
+    } else {
         write_reply(c);
+    }
 }
 
 static void write_buffered(struct write_call *c, bool is_short, bool commits)
 {
     struct handle *h = c->h;
-    bool uploads = write_buffer_is_value(&h->pending.buffer) && dirty_exceeds_budget(h);
+    bool uploads = write_buffer_is_value(&h->pending.buffer) && (!c->fits || dirty_exceeds_budget(h));
     h->pending.deferred.any |= is_short && !commits;
     commit_schedule(h, &c->call);
     if (commits)
@@ -245,7 +270,7 @@ static void write_buffered(struct write_call *c, bool is_short, bool commits)
         write_reply(c);
 }
 
-/* O_APPEND behind a truncation that is buffered: both are one Put. */
+/* An append is buffered only if fcntl(2) has set O_APPEND during a new value. */
 static uint64_t write_offset(const struct write_call *c)
 {
     return appends(c) ? dirty_size(c->h, 0) : c->offset;
@@ -270,6 +295,27 @@ static bool follows_value(const struct write_call *c)
            (b->written || b->fresh || c->offset + c->data.len > DATA_BYTES_MAX);
 }
 
+static void write_probed(struct call *call, const struct client_effect *e)
+{
+    margins_note(call->m, call->node, e);
+    if (e->err && e->err != RGKV_NOT_FOUND)
+        value_write_failed((struct write_call *)call, e->err, e->why);
+    else
+        write_begin(call, RGKV_OK, "");
+}
+
+/* Asks for the margin of a new value, which costs less than an upload. False: the mount has a recent one. */
+static bool write_probes(struct write_call *c)
+{
+    struct key k;
+    if (c->probed || c->h->pending.upload || !margins_write_probes(c->call.m, c->h->node) || tree_key(c->h->node, &k))
+        return false;
+    const struct kv_request q = margins_probe(key_bytes_of(&k));
+    c->probed = true;
+    call_ask(&c->call, &q, write_probed);
+    return true;
+}
+
 /* Adds the write to the pending batch, and decides whether it is acknowledged before its commit. */
 static void write_to_buffer(struct write_call *c)
 {
@@ -277,10 +323,14 @@ static void write_to_buffer(struct write_call *c)
     struct handle *h = c->h;
     h->dirty.empty &= may_write_value(h);
     dirty_begin_value(h, c->offset);
-    bool is_new = write_buffer_is_value(&h->pending.buffer) && may_write_value(h);
+    bool is_value = write_buffer_is_value(&h->pending.buffer);
     uint64_t offset = write_offset(c);
     bool is_short = write_buffer_is_short_write(offset, c->data.len);
-    bool commits = commits_at_once(c, is_short) || !(is_new || dirty_may_buffer(h, offset, c->data.len));
+    bool commits = commits_at_once(c, is_short) || (is_value && !may_write_value(h));
+    if (is_value && !commits && write_probes(c))
+        return;
+    c->fits = dirty_may_buffer(h, offset, c->data.len);
+    commits |= !c->fits && (!is_value || (is_short && !dirty_awaits_hold(h)));
     enum rgkv_err err = offset + c->data.len > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : dirty_write(h, offset, data_of(c), commits);
     if (err == RGKV_BUSY)
         commit_make_room(h, call, write_begin);
@@ -306,9 +356,11 @@ static void write_begin(struct call *call, enum rgkv_err err, const char *why)
     struct write_call *c = (struct write_call *)call;
     struct handle *h = c->h;
     enum rgkv_err earlier = err ? RGKV_OK : commit_take_failure(h);
-    if (earlier || is_lack_of_space(err))
-        commit_fail_value(h, earlier ? earlier : err);
-    if (err)
+    if (earlier)
+        commit_fail_value(h, earlier);
+    if (err && write_buffer_is_value(&h->pending.buffer))
+        value_write_failed(c, err, why);
+    else if (err)
         write_ended(call, err, why);
     else if (earlier)
         call_reply_errno(call, rgkv_err_errno(earlier)); /* The commit has recorded it. */
@@ -318,8 +370,8 @@ static void write_begin(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(&c->call, RGKV_IO, "a change through a mapping is lost: another mount has locked the file, too");
     else if (h->node->orphan)
         write_orphan(c);
-    else if (handle_buffering(h))
-        commit_await(handle_buffering(h), call, write_begin);
+    else if (unfinished_precedes_change(h, appends(c), call, write_begin))
+        return;
     else if (!appends(c) && (c->alone || (c->direct && direct_writes_through(h, c->offset, c->data.len))))
         commit_own(h, &c->call, write_through);
     else if (follows_value(c))

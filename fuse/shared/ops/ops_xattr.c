@@ -18,6 +18,7 @@
 #include "fuse/core/call/security_xattr.h"
 #include "fuse/shared/open/siblings.h"
 #include "fuse/core/call/xattr_reply.h"
+#include "kv/acl.h"
 #include "kv/txn/txn.h"
 #include "kv/usage/names.h"
 
@@ -314,6 +315,24 @@ static void set_carried(fuse_req_t req, fuse_ino_t ino, const struct carried *k,
         call_reply_errno(&c->call, 0);
 }
 
+/* cp -a sets each file's mode through a minimal list, which can go with a buffered Put like a chmod(2). True: it has. */
+static bool defers_as_mode(struct xattr_call *c)
+{
+    struct call *call = &c->call;
+    const struct bytes list = buf_bytes(&c->value);
+    if (strcmp(c->name, ACL_ACCESS_XATTR) || !acl_valid(list) || !acl_is_minimal(list) || !call->node->ino || call->node->joined)
+        return false;
+    struct handle *h = lock_file_health(call->m, call->node) == LOCK_LOST ? NULL : handle_taking_attrs(call);
+    struct kv_attr now = call->node->last;
+    if (h)
+        dirty_apply_attrs(h, &now);
+    if (!h || now.mode & ~(uint32_t)ACCESSPERMS)
+        return false;
+    dirty_defer_attrs(h, call, &(struct deferred_attrs){.set = KV_SET_MODE, .mode = acl_mode(list), .ctime_ns = mount_wall_ns()});
+    h->pending.deferred.any = true;
+    return true;
+}
+
 void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
     if (carried_find(name)) {
@@ -344,7 +363,7 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
     if (xattr_is_acl(name)) /* Linux ignores the other flags for lists. */
         c->flags = flags & XATTR_CLEARS_SETGID && !strcmp(name, ACL_ACCESS_XATTR) ? KV_CLEAR_SGID : 0;
     no = lifetime_is_xattr(bytes_str(name)) ? lifetime_prepare_set(&c->call, name, &c->value) : 0;
-    if (no)
+    if (no || defers_as_mode(c))
         call_reply_errno(&c->call, no);
     else if (!strcmp(name, CAPABILITY_XATTR))
         set_after_writes(&c->call, RGKV_OK, NULL);

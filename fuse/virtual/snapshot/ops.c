@@ -218,7 +218,7 @@ static void names_replied(struct call *call, const struct client_effect *e)
  * like any other copy. */
 static bool lists_lifetime(struct snap_call *c)
 {
-    return snap_is_of_backup(c->node) && c->node->attr.type == KV_FILE && call_format(&c->call) >= FORMAT_HISTORIES;
+    return snap_is_of_backup(c->node) && c->node->attr.type == KV_FILE && mount_format(c->call.m) >= FORMAT_HISTORIES;
 }
 
 static void xattr_ask(struct snap_call *head)

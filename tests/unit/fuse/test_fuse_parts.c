@@ -163,9 +163,9 @@ static void a_descriptor_with_the_same_number_on_another_device_does_not_count(v
     struct stat st;
     assert_int_equal(pipe(fds), 0);
     assert_int_equal(fstat(fds[1], &st), 0);
-    assert_int_equal(process_has_open(getpid(), st.st_dev, st.st_ino, O_WRONLY, &(long){0}), ANSWER_YES);
-    assert_int_equal(process_has_open(getpid(), st.st_dev + 1, st.st_ino, O_WRONLY, &(long){0}), ANSWER_NO);
-    assert_int_equal(process_has_open(0, st.st_dev, st.st_ino, O_WRONLY, &(long){0}), ANSWER_UNKNOWN);
+    assert_int_equal(process_has_open(getpid(), st.st_dev, st.st_ino, O_WRONLY, 128), ANSWER_YES);
+    assert_int_equal(process_has_open(getpid(), st.st_dev + 1, st.st_ino, O_WRONLY, 128), ANSWER_NO);
+    assert_int_equal(process_has_open(0, st.st_dev, st.st_ino, O_WRONLY, 128), ANSWER_UNKNOWN);
     close(fds[0]);
     close(fds[1]);
 }

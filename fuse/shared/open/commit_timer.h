@@ -1,0 +1,16 @@
+/* What time does to open files: it stores the writes of a writer that pauses, makes new files exist, ends holds, and
+ * times out the calls that wait for accepted data. */
+#ifndef RGKV_FUSE_COMMIT_TIMER_H
+#define RGKV_FUSE_COMMIT_TIMER_H
+
+#include "fuse/core/call/call.h"
+
+/* Records that the call has changed the pending batch. Written data is committed after a second without changes. */
+void commit_schedule(struct handle *h, const struct call *c);
+/* Starts the timer, if the handle has writes or a hold. */
+void commit_when_idle(struct handle *h);
+void commit_end_holds(struct mount *m); /* Before an upgrade, or the end of the mount. */
+/* True if the handle's writer has done nothing for a second. */
+bool commit_writer_pauses(const struct handle *h);
+
+#endif
