@@ -79,12 +79,13 @@ static void session_archive(struct archive *a, struct client *c, uint32_t shard)
     ARCHIVE_NUMBER(a, 4, s->heard_us);
 }
 
-static void route_save(struct archive *a, const struct group *g)
+static void route_save(struct archive *a, const struct client *c, const struct group *g)
 {
     archive_number(a, 1, g->gid);
     archive_number(a, 2, g->reached_us);
     archive_number(a, 3, g->asked_us);
     archive_bytes(a, 4, g->target ? bytes_str(g->target->addr) : BYTES_EMPTY);
+    archive_number(a, ARCHIVE_OPTIONAL, holds_are_notifying(c, g->gid));
 }
 
 static void route_load(struct archive *a, struct client *c)
@@ -93,8 +94,11 @@ static void route_load(struct archive *a, struct client *c)
     struct group *g = group_of(c, archive_number(a, 1, 0));
     uint64_t reached_us = archive_number(a, 2, 0), asked_us = archive_number(a, 3, 0);
     archive_text(a, 4, leader, sizeof leader);
+    bool has_holds = archive_number(a, ARCHIVE_OPTIONAL, 0);
     if (!g)
         return;
+    if (has_holds)
+        holds_resume_notices(c, g->gid);
     g->reached_us = reached_us;
     g->asked_us = asked_us;
     if (leader[0])
@@ -138,7 +142,7 @@ static void client_save(struct archive *a, struct client *c)
         if (c->sessions[i])
             ARCHIVE_PART(a, 6, session_archive, c, i);
     for (const struct group *g = c->groups; g; g = g->hh.next)
-        ARCHIVE_PART(a, 7, route_save, g);
+        ARCHIVE_PART(a, 7, route_save, c, g);
 }
 
 static void client_load(struct archive *a, struct client *c)

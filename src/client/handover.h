@@ -9,7 +9,8 @@
 /* Saves the id, the sequence numbers and the placement, or loads them into a client that has had no input.
  *
  * Requests in flight are given up, as by client_cancel, unless client_change_archive follows. The cache is dropped, and
- * the successor gives its leases back: the user's own cache (cache/caching.h) must be empty by then. */
+ * the successor gives its leases back: the user's own cache (cache/caching.h) must be empty by then. Open holds
+ * (holds.h) end, and the successor sends the notices. */
 void client_archive(struct archive *a, struct client *c);
 
 /* Returns true if a copy of the change with that id of client_submit may have reached its shard. */

@@ -46,10 +46,16 @@ static void hold_free(struct client *c, struct open_hold *h)
     mem_free(h);
 }
 
-static struct hold_group *hold_group_of(struct client *c, uint64_t gid)
+static struct hold_group *hold_group_find(const struct client *c, uint64_t gid)
 {
     struct hold_group *g;
     HASH_FIND(hh, c->hold_groups, &gid, sizeof(gid), g);
+    return g;
+}
+
+static struct hold_group *hold_group_of(struct client *c, uint64_t gid)
+{
+    struct hold_group *g = hold_group_find(c, gid);
     if (g)
         return g;
     g = mem_alloc(sizeof(*g));
@@ -140,6 +146,9 @@ void holds_notice_ended(struct client *c, const struct request *r, enum rgkv_err
     g->notice = 0;
     schedule(c, g, have_lapsed && err != RGKV_UNREACHABLE && !g->has_news);
 }
+
+bool holds_are_notifying(const struct client *c, uint64_t gid) { return hold_group_find(c, gid); }
+void holds_resume_notices(struct client *c, uint64_t gid) { hold_group_of(c, gid)->used_us = c->now_us; }
 
 /* ---- holds ---- */
 

@@ -158,7 +158,7 @@ struct kv_request {
     /* PATCH: the program cannot get an error any more, so the overdraft and the reserve apply. From FORMAT_HOLDS on
      * also for PUT, UPLOAD_OPEN and UPLOAD_WRITE. */
     bool acknowledged;
-    bool omits_zeros;  /* GET: the sender can decode a reply without its runs of zeros (FORMAT_LOCAL_FILES). */
+    bool omits_zeros; /* GET: the sender can decode a reply without its runs of zeros (FORMAT_LOCAL_FILES). */
     struct bytes key;
     union { /* The operation selects one. */
         struct bytes key2, xattr_name, list_after;

@@ -73,7 +73,7 @@ static bool room_eq(const struct msg_room *a, const struct msg_room *b)
 static bool request_eq(const struct kv_request *a, const struct kv_request *b)
 {
     bool eq = EQ(client) && EQ(seq) && EQ(floor) && EQ(born_us) && EQ(shard) && EQ(op) && EQ(flags) && EQ(set) &&
-              EQ(asks_margin) && EQ(acknowledged) &&
+              EQ(asks_margin) && EQ(acknowledged) && EQ(hold) && EQ(parent_ns) &&
               EQ_BYTES(key) && EQ_BYTES(key2) && EQ_BYTES(data) && EQ(version) && EQ(offset) && EQ(length) && EQ(mode) &&
               EQ(uid) && EQ(gid) && EQ(atime_ns) && EQ(mtime_ns) && EQ(now_ns) && EQ(n_ranges) && EQ(within) &&
               EQ(local.token) && EQ(local.batch) && EQ(local.version) && EQ(omits_zeros) &&

@@ -259,6 +259,8 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
     q.omits_zeros = q.flags & 16;
     if (q.flags & 32)
         q.opened = (struct kv_opened){q.client, q.seq, q.born_us | 1};
+    q.hold = q.flags & 64 ? q.floor : 0;
+    q.parent_ns = q.flags & 128 ? q.mtime_ns : 0;
     return q;
 }
 
