@@ -560,7 +560,7 @@ static const struct scenario *const tables[] = {
     scenarios_absent, scenarios_rebuild, scenarios_repair, scenarios_rescue, scenarios_holes, scenarios_pages,
     scenarios_scopes, scenarios_relay, scenarios_reuse, scenarios_move_speed, scenarios_guided, scenarios_uploads,
     scenarios_clone, scenarios_machines, scenarios_credentials, scenarios_shutdown, scenarios_progress,
-    scenarios_mending, scenarios_sick, scenarios_growth, scenarios_watches, scenarios_extents};
+    scenarios_mending, scenarios_sick, scenarios_growth, scenarios_watches, scenarios_extents, scenarios_holds};
 
 void scenarios_list(void)
 {

@@ -14,6 +14,7 @@
 #include <uthash.h>
 
 #include "base/history_id.h"
+#include "tests/sim/holds/holds.h"
 #include "tests/sim/prehistory.h"
 #include "tests/sim/usage.h"
 
@@ -158,6 +159,8 @@ static void check_leader(struct sim *s, struct sim_machine *m, const struct node
         t->elections++;
         directed_leader(s, m);
         ghosts_leader(s, m);
+        if (s->holds)
+            holders_elected(s, m->index, i->gid);
     }
     if (term->leader != st->id)
         sim_fail(s, "group %llu: members %llu and %llu both lead in term %llu", (unsigned long long)i->gid,

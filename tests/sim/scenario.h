@@ -48,7 +48,7 @@ extern const struct scenario scenarios_late_catch_up[], scenarios_late_deposed[]
 extern const struct scenario scenarios_late_formats[], scenarios_late_log[], scenarios_late_logged_time[];
 extern const struct scenario scenarios_late_members[], scenarios_late_reads[], scenarios_late_renames[];
 extern const struct scenario scenarios_late_requests[], scenarios_late_shard_copy[], scenarios_late_views[];
-extern const struct scenario scenarios_move_speed[], scenarios_guided[], scenarios_uploads[];
+extern const struct scenario scenarios_move_speed[], scenarios_guided[], scenarios_uploads[], scenarios_holds[];
 
 /* ---- the administrator ---- */
 

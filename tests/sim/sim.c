@@ -5,6 +5,7 @@
 #include "tests/sim/files.h"
 #include "tests/sim/growth/growth.h"
 #include "tests/sim/health/health.h"
+#include "tests/sim/holds/holds.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
 #include "tests/sim/usage.h"
@@ -26,6 +27,8 @@
 #define MOUNTS_ONE_IN 6u
 #define SNAPSHOTS_ONE_IN 3u
 #define BANK_ONE_IN 4u
+#define HOLDS_ONE_IN 24u
+#define HOLDS_WITH_SNAPSHOTS_ONE_IN 6u
 #define WATCHES_ONE_IN 4u
 #define CREDENTIALS_ONE_IN 8u
 #define VOLUMES_ONE_IN 6u
@@ -190,6 +193,7 @@ void sim_free(struct sim *s)
     lifetimes_sim_free(s->lifetimes);
     snapshots_free(s->snapshots);
     bank_free(s->bank);
+    holders_free(s->holds);
     watches_free(s->watches);
     gates_free(s->gates);
     credentials_free(s->credentials);
@@ -241,6 +245,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_READERS: readers_event(s, e); break;
     case SIM_WATCHES: watches_event(s); break;
     case SIM_BANK: bank_event(s, e); break;
+    case SIM_HOLDS: holders_event(s, e); break;
     case SIM_GATE: gate_event(s, e); break;
     case SIM_CREDENTIALS: credentials_event(s, e); break;
     case SIM_MOVER: mover_event(s); break;
@@ -437,13 +442,13 @@ bool sim_has_locks_and_volumes(uint64_t seed) { return !has_credentials(seed) &&
 
 static void trace_plan(struct sim *s)
 {
-    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s%s%s",
+    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s%s%s%s",
               s->n_machines, s->n_controllers, s->nshards, (long long)s->snapshot_bytes, s->chunk_bytes,
               (unsigned long long)s->network.delay_max_us, s->files ? " files" : "", s->caches ? " caches" : "",
               s->credentials ? " credentials" : "", s->locks ? " locks" : "", s->readers ? " readers" : "",
               s->lifetimes ? " lifetimes" : "", s->mover ? " usage" : "", s->snapshots ? " snapshots" : "",
               s->bank ? " bank" : "", s->watches ? " watches" : "", s->volumes ? " volumes" : "",
-              s->growth ? " growth" : "", s->prehistory.format ? " prehistory" : "");
+              s->growth ? " growth" : "", s->prehistory.format ? " prehistory" : "", s->holds ? " holds" : "");
 }
 
 bool sim_run(struct sim *s, uint64_t fault_us)
@@ -472,6 +477,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             watches_begin(s);
         if (has_volumes(s->seed))
             volumes_begin(s);
+        if (sim_one_in(s->seed, "has holds", s->snapshots ? HOLDS_WITH_SNAPSHOTS_ONE_IN : HOLDS_ONE_IN))
+            holders_begin(s);
         trace_plan(s);
         if (s->growth)
             growth_sim_run_steps(s);
@@ -502,7 +509,11 @@ bool sim_run(struct sim *s, uint64_t fault_us)
     }
     if (s->mover)
         mover_end(s);
+    if (s->holds)
+        holders_run_calm(s);
     last_moves_run(s);
+    if (s->holds)
+        holders_end(s);
     if (s->prehistory.format)
         prehistory_end(s);
     if (s->volumes)

@@ -13,6 +13,7 @@
  *   snapshots/    snapshots of the file system (snapshots.h)
  *   txns/         transactions between accounts in several shards (bank.h), and of all verbs against a model (verbs.h)
  *   credentials/  mounts with credentials and quotas, behind the daemon's gate (credentials.h)
+ *   holds/        mounts that write values in parts, beside their readers (holds.h)
  *   lifetimes/    mounts whose files expire or end with them (lifetimes.h)
  *   watches/      a mount that watches the changes of all others (watches.h)
  *   health/       the state of the cluster is a promise (health.h)
@@ -50,7 +51,7 @@
 #include "tests/sim/vfs_mem.h"
 
 #define SIM_MACHINES_MAX 12u
-#define SIM_CALLERS_MAX 44u
+#define SIM_CALLERS_MAX 48u
 #define SIM_WORKERS_MAX 8u     /* The callers of work.c are among the first so many. */
 #define SIM_STORED_MAX 16u
 #define SIM_BUSY_CHUNK_BYTES_MIN 1000u /* Smaller pieces make the moves of a busy run too slow. */
@@ -67,6 +68,7 @@ enum sim_event_kind {
     SIM_TICK, SIM_COLLECT, SIM_DISK, SIM_SAVED, SIM_FLUSHED, SIM_TRIMMED, SIM_WARMED, SIM_CHUNK, SIM_MANIFEST, SIM_END, SIM_FRAME, SIM_LINK, SIM_CALLER_TICK, SIM_CALLER_OP, SIM_FAULT,
     SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
     SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS, SIM_MOVER, SIM_VOLUMES, SIM_SIZED, SIM_INSPECTED,
+    SIM_HOLDS,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -610,6 +612,8 @@ struct sim_counts {
     uint64_t scoped_snapshots, shards_left_out, dropped_reads;
     uint64_t rollbacks, rollback_kills, marked_snapshots, mark_refusals;
     uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
+    uint64_t values_judged, values_excused; /* Reads of the files of holds/, without and with a value that has an excuse. */
+    uint64_t values_in_snapshots, held_renames;
     uint64_t expired_files, ephemeral_files;
     uint64_t watch_events, watch_resumes, watch_upgrades;
     uint64_t usage_recounts, usage_renames, limit_refusals, acknowledged_writes;
@@ -657,6 +661,7 @@ struct sim {
     struct sim_readers *readers; /* NULL: it has no readers. */
     struct sim_snapshots *snapshots; /* NULL: it takes no snapshots. */
     struct sim_bank *bank;     /* NULL: it runs no transactions. */
+    struct sim_holds *holds;   /* NULL: no mount writes values in parts. */
     struct sim_lifetimes *lifetimes; /* NULL: no file has a lifetime. */
     struct sim_watches *watches; /* NULL: nobody watches. */
     struct sim_gates *gates;   /* NULL: no caller has a credential. */

@@ -3,6 +3,7 @@
 
 #include "ctrl/snapshot/schedule.h"
 #include "tests/sim/calls.h"
+#include "tests/sim/holds/holds.h"
 #include "tests/sim/snapshots/tenant.h"
 #include "tests/sim/txns/bank.h"
 
@@ -38,6 +39,8 @@ static void inspect_next(struct sim *s)
             writers_check(s, &in->snapshot, &in->seen, name < SNAPSHOT_NAMES ? z->names[name].acknowledged : 0);
         if (!in->snapshot.incomplete && s->bank)
             bank_check_snapshot(s, in->snapshot.id);
+        if (!in->snapshot.incomplete && s->holds)
+            holders_check_snapshot(s, in->snapshot.id);
         s->counts.snapshots_read++;
         become_idle(s);
         return;
