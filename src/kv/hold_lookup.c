@@ -24,7 +24,8 @@ bool kv_hold_find_retry(struct kv *k, const struct kv_request *q, bool *ret_is_r
 {
     struct session_row session = {0};
     probe_begin(k, misses);
-    *ret_is_retry = q->seq && row_get(k, row_session(q->shard, q->client)) &&
+    /* A PREPARE has a sequence number of the coordinator's shard, which means nothing here. */
+    *ret_is_retry = q->seq && !kv_op_is_step(q->op) && row_get(k, row_session(q->shard, q->client)) &&
                     session_row_decode(buf_bytes(&k->row), &session) &&
                     session_result_find(&session, q->seq, &(struct session_result){0});
     buf_release(&session.results);
