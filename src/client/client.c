@@ -282,6 +282,14 @@ static bool start_renewal(struct client *c)
     return true;
 }
 
+static bool start_hold_notice(struct client *c)
+{
+    struct request *r = holds_next_notice(c);
+    if (r)
+        view_start(c, r);
+    return r;
+}
+
 bool client_next(struct client *c, struct client_effect *ret_e)
 {
     client_advance(c, c->now_us);
@@ -290,7 +298,7 @@ bool client_next(struct client *c, struct client_effect *ret_e)
             return true;
         if (extent_reads_next(c, ret_e))
             return true;
-        if (start_renewal(c))
+        if (start_renewal(c) || start_hold_notice(c))
             continue;
         if (!c->ready)
             return next_recall(c, ret_e);

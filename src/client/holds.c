@@ -30,6 +30,7 @@ struct hold_group {
     uint64_t leader;  /* A hash of the address that has answered last. 0: none has. */
     bool has_news;    /* A hold has ended since the last notice was made. */
     struct timer repeat;
+    struct hold_group *prev, *next; /* In `due_hold_groups`. Otherwise `prev` is NULL. */
 };
 
 static struct open_hold *hold_find(const struct client *c, uint64_t number)
@@ -101,38 +102,51 @@ static bool choose_shard(const struct client *c, struct hold_group *g)
     return false;
 }
 
+static void make_due(struct client *c, struct hold_group *g)
+{
+    timer_clear(&c->timers, &g->repeat);
+    if (!g->prev)
+        DL_APPEND(c->due_hold_groups, g);
+}
+
+void holds_timer(struct client *c, struct timer *t) { make_due(c, CONTAINER_OF(t, hold_group, repeat)); }
+
 /* Stops the notices to a group if `is_over` and none of its holds is open. Otherwise schedules the next notice. */
 static void schedule(struct client *c, struct hold_group *g, bool is_over)
 {
-    if (is_over && !g->n_open)
+    if (g->has_news)
+        make_due(c, g);
+    else if (is_over && !g->n_open)
         hold_group_free(c, g);
     else
-        timer_set(&c->timers, &g->repeat, c->now_us + (g->has_news ? 0 : REPEAT_US));
+        timer_set(&c->timers, &g->repeat, c->now_us + REPEAT_US);
 }
 
-static void notify(struct client *c, struct hold_group *g)
+static struct request *notice_new(struct client *c, struct hold_group *g)
 {
-    g->has_news = false;
-    timer_clear(&c->timers, &g->repeat);
-    if (!choose_shard(c, g)) {
-        schedule(c, g, true);
-        return;
-    }
     struct buf data = {0};
     notice_put(c, &data);
     const struct kv_request q = {.op = KV_HOLD_NOTICE, .shard = g->shard, .data = buf_bytes(&data)};
-    struct request *r = request_new(c, &(struct client_request){.kind = CLIENT_KV,
-                                                                .kv = &q,
-                                                                .tag = g,
-                                                                .deadline_us = c->now_us + NOTICE_TIMEOUT_US});
+    struct request *r = request_new(c, &(struct client_request){CLIENT_KV, c->now_us + NOTICE_TIMEOUT_US, g, &q});
     buf_release(&data);
     r->purpose = PURPOSE_HOLD_NOTICE;
     g->notice = r->id;
     request_wake_at(c, r, UINT64_MAX);
-    view_start(c, r);
+    return r;
 }
 
-void holds_timer(struct client *c, struct timer *t) { notify(c, CONTAINER_OF(t, hold_group, repeat)); }
+struct request *holds_next_notice(struct client *c)
+{
+    for (struct hold_group *g; (g = c->due_hold_groups);) {
+        DL_DELETE(c->due_hold_groups, g);
+        g->prev = NULL;
+        g->has_news = false;
+        if (choose_shard(c, g))
+            return notice_new(c, g);
+        schedule(c, g, true);
+    }
+    return NULL;
+}
 
 void holds_notice_ended(struct client *c, const struct request *r, enum rgkv_err err)
 {
@@ -144,7 +158,7 @@ void holds_notice_ended(struct client *c, const struct request *r, enum rgkv_err
     bool have_lapsed = r->asked_us > g->used_us + HOLD_LAPSE_US + FOLLOWER_LAG_US || MUTANT(hold_notice_once);
     ASSERT(g->notice == r->id);
     g->notice = 0;
-    schedule(c, g, have_lapsed && err != RGKV_UNREACHABLE && !g->has_news);
+    schedule(c, g, have_lapsed && err != RGKV_UNREACHABLE);
 }
 
 bool holds_are_notifying(const struct client *c, uint64_t gid) { return hold_group_find(c, gid); }
@@ -192,14 +206,12 @@ void client_hold_end(struct client *c, uint64_t hold, uint64_t now_us)
     if (!h)
         return;
     c->now_us = MAX(c->now_us, now_us);
-    HASH_DEL(c->open_holds, h);
     for (unsigned i = 0; i < h->n_groups; i++) {
         struct hold_group *g = h->groups[i];
         g->n_open--;
         g->has_news = true;
         if (!g->notice)
-            notify(c, g);
+            make_due(c, g);
     }
-    mem_free(h->groups);
-    mem_free(h);
+    hold_free(c, h);
 }

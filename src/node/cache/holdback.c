@@ -13,18 +13,6 @@ struct held_message {
     struct buf frame;
 };
 
-static bool is_open_up_to(uint64_t oldest, uint64_t serial) { return oldest && oldest <= serial; }
-
-bool holdback_has_passed(const struct holdback *h, uint32_t shard, uint64_t serial)
-{
-    if (h->taking_over)
-        return false;
-    if (!is_open_up_to(h->oldest_of_all, serial))
-        return true;
-    return shard != EVERY_SHARD && !is_open_up_to(h->oldest_for_every_shard, serial) &&
-           !is_open_up_to(h->oldest[shard], serial);
-}
-
 bool holdback_is_closed(const struct holdback *h, uint32_t shard) { return !holdback_has_passed(h, shard, h->serial); }
 
 bool holdback_is_full(const struct holdback *h, uint32_t shard)

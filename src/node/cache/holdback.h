@@ -21,10 +21,21 @@ struct holdback {
     bool released; /* Recalls have ended, and node.c has not woken the other parts yet. */
 };
 
-bool holdback_is_closed(const struct holdback *h, uint32_t shard); /* A message that is made now would wait. */
+static inline bool recall_is_open_up_to(uint64_t oldest, uint64_t serial) { return oldest && oldest <= serial; }
+
 /* True if the recalls up to `serial` have ended in the shard. */
-bool holdback_has_passed(const struct holdback *h, uint32_t shard, uint64_t serial);
-bool holdback_is_full(const struct holdback *h, uint32_t shard); /* A read must not be served yet, to bound memory. */
+static inline bool holdback_has_passed(const struct holdback *h, uint32_t shard, uint64_t serial)
+{
+    if (h->taking_over)
+        return false;
+    if (!recall_is_open_up_to(h->oldest_of_all, serial))
+        return true;
+    return shard != EVERY_SHARD && !recall_is_open_up_to(h->oldest_for_every_shard, serial) &&
+           !recall_is_open_up_to(h->oldest[shard], serial);
+}
+
+bool holdback_is_closed(const struct holdback *h, uint32_t shard); /* A message that is made now would wait. */
+bool holdback_is_full(const struct holdback *h, uint32_t shard);   /* A read must not be served yet, to bound memory. */
 /* As node_reply(), but the message waits if the shard is closed. */
 void holdback_send(struct node *n, struct replica *r, uint32_t shard, enum held_kind kind, uint64_t conn,
                    uint64_t request_id, struct msg *m);

@@ -1,7 +1,7 @@
 /* Holds a change back until the leader has read the stored bytes that the change may need (kv/bad_chunks.h).
  *
  * A change waits for a prefetch, for the repair of a bad row, for an unapplied entry that diverts it, or for a hold
- * (request/hold_gate.h). It is then checked again from the start, and logged in the same step. Other changes may
+ * (hold_gate.h). It is then checked again from the start, and logged in the same step. Other changes may
  * therefore overtake it. */
 #ifndef RGKV_NODE_PRECHECK_H
 #define RGKV_NODE_PRECHECK_H

@@ -1,4 +1,4 @@
-/* The holds that a replica has applied (P154), and the reads that wait for them. hold_gate.h delays the changes.
+/* The holds that a replica has applied (P154). serve.c delays the reads for them, and hold_gate.h the changes.
  *
  * A hold lasts HOLD_LAPSE_US, but only the time counts in which its writer could have finished the value:
  *

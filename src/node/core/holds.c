@@ -1,4 +1,4 @@
-#include "node/request/holds.h"
+#include "node/core/holds.h"
 
 #include <utlist.h>
 

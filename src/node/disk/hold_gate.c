@@ -1,4 +1,4 @@
-#include "node/request/hold_gate.h"
+#include "node/disk/hold_gate.h"
 
 #include <utlist.h>
 
