@@ -431,6 +431,7 @@ static void ended(struct mount *m)
     events_close(m->events);
     interrupts_close(m->interrupts);
     uv_close((uv_handle_t *)&p->shared.idle, NULL);
+    uv_close((uv_handle_t *)&p->shared.waits_timer, NULL);
     uv_close((uv_handle_t *)&p->shared.renew_timer, NULL);
     for (size_t i = 0; i < ARRAY_LEN(p->signals); i++)
         uv_close((uv_handle_t *)&p->signals[i], NULL);
@@ -506,8 +507,9 @@ static void init_mount(struct program *p)
     m->inodes.gone = orphan_free;
     m->shared = &p->shared;
     uv_timer_init(&p->loop, &p->shared.idle);
+    uv_timer_init(&p->loop, &p->shared.waits_timer);
     uv_timer_init(&p->loop, &p->shared.renew_timer);
-    p->shared.idle.data = p->shared.renew_timer.data = m;
+    p->shared.idle.data = p->shared.waits_timer.data = p->shared.renew_timer.data = m;
     m->interrupts = interrupts_new(m);
     p->handover = handover_new(m, &(struct handover_hooks){p->argv, save_program, kernel_pause, kernel_repeat});
 }

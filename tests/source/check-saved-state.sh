@@ -12,7 +12,7 @@ fuse/mount/handover/state.c
         volume volume_loss extent_reader extent_reason lists_attributes notifier disks space_waited_us embedded_death
     fuse/shared/open/state.h shared_mount lock_driver owner_driver held_files timeouts inotify replaced dirty idle
         renew_timer mapped ahead_bytes orphan_bytes refused_bytes multipart_bytes background
-        resident_heads cached_heads write_buffers dir_rounds open_dirs growth holds margins
+        resident_heads cached_heads write_buffers dir_rounds open_dirs growth holds margins waits_timer
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
         volume wait_us idmap dirsync nfs reexport names_source source_is_none snapshot

@@ -2,7 +2,7 @@
  *
  * RGKV_HELD names a directory. A timer is held while its file exists there:
  *
- *     idle     the mount does not commit a write buffer that has been idle for a second
+ *     idle     the mount does not commit a write buffer that has been idle for a second, nor a new file by itself
  *     clock    the clock of the mount's client stands still, so no lease ends and no request times out
  *
  * If the file `hurry` exists when an upload begins, the mount renews its uploads ten times a second.
@@ -19,7 +19,7 @@
 #include <uv.h>
 
 #define REAL(name) ((typeof(&(name)))dlsym(RTLD_NEXT, #name))
-/* No other timer of the mount has this period (fuse/shared/open/commit.c). staging.sh fails if it changes. */
+/* No other timer of the mount has this period (fuse/shared/open/commit_timer.c). staging.sh fails if it changes. */
 #define IDLE_CHECK_MS 200
 #define RENEW_MS 2003 /* MULTIPART_RENEW_MS. slow-upload.sh fails if it changes. */
 #define HURRIED_MS 100

@@ -1,7 +1,8 @@
 #include "fuse/core/caller/users.h"
 
 #define SEARCHED_DESCRIPTORS 1024u
-#define SEARCHED_AT_CLOSE 128u /* Shells redirect to low descriptors, and each new empty file costs this search. */
+#define SEARCHED_FOR_OLD_FILE 4096u /* A miss costs the old value early, but the loop waits for the search. */
+#define SEARCHED_FOR_NEW_FILE 128u /* Shells redirect to low descriptors, and each new empty file costs this search. */
 
 void users_set_writer(struct users *u, int tid)
 {
@@ -62,17 +63,19 @@ static bool still_open_without_proc(struct users *u, bool written, uint64_t file
 }
 
 /* The kernel reports no dup(2), and releases a file only after the reply to its last close. So only a search for
- * another descriptor shows that a close is not the last one. If the search misses it, the empty file is stored under a
- * hold, and readers still wait for the write. */
-bool users_still_open(struct users *u, struct users_file f, bool written, int tid, struct task_status why,
+ * another descriptor shows that a close is not the last one. If the search misses it, the empty file is stored
+ * under a hold, and readers still wait for the write. */
+bool users_still_open(struct users *u, struct users_file f, enum unstored what, int tid, struct task_status why,
                       uint64_t files)
 {
+    bool written = what == UNSTORED_WRITES;
     if (!tid)
         return still_open_without_proc(u, written, files);
     if (believe(CALLER_EXECUTES, why.executes) || !users_include(u, f, tid))
         return true;
     if (believe(CALLER_EXITS, why.exits) || written)
         return false;
-    enum answer has_open = process_has_open(task_process(tid), f.device, f.st_ino, f.access, SEARCHED_AT_CLOSE);
+    unsigned limit = what == UNSTORED_CREATION ? SEARCHED_FOR_NEW_FILE : SEARCHED_FOR_OLD_FILE;
+    enum answer has_open = process_has_open(task_process(tid), f.device, f.st_ino, f.access, limit);
     return believe(CALLER_KEEPS_FILE_OPEN, has_open);
 }

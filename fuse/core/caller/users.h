@@ -22,6 +22,8 @@ struct users_file {
     int access; /* O_RDONLY, O_WRONLY or O_RDWR. */
 };
 
+enum unstored { UNSTORED_CREATION, UNSTORED_TRUNCATION, UNSTORED_WRITES }; /* What a close would store. */
+
 /* True if the process has the file open with the same access mode. It reads the first 1,024 descriptors. */
 bool users_has_descriptor(struct users_file f, long process);
 void users_set_writer(struct users *u, int tid);
@@ -32,9 +34,8 @@ bool users_include(const struct users *u, struct users_file f, int user);
 /* The process that opened the file, or -1. It reads /proc only once. */
 long users_opener_process(struct users *u);
 /* Call it when the thread `tid` closes a descriptor of the table `files`. True if the writer may still have the file
- * open: a shell closes a descriptor before it writes, and a child closes inherited ones. `written`: data is buffered or
- * in flight. */
-bool users_still_open(struct users *u, struct users_file f, bool written, int tid, struct task_status why,
+ * open: a shell closes a descriptor before it writes, and a child closes inherited ones. */
+bool users_still_open(struct users *u, struct users_file f, enum unstored what, int tid, struct task_status why,
                       uint64_t files);
 
 #endif

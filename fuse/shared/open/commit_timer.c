@@ -3,9 +3,10 @@
 #include "fuse/core/call/park.h"
 #include "fuse/shared/open/handle.h"
 
-#define TICK_MS 100u
+#define IDLE_CHECK_MS 200u /* Keep it unique: tests/tools/timers.c finds the timer by this period. */
+#define WAITS_CHECK_MS 50u
 #define PAUSE_US 1000000u
-#define CREATION_US 700000u /* With a tick and the commit, a new file exists within a second. */
+#define CREATION_US 600000u /* With a check and the commit, a new file exists within a second. */
 
 bool commit_writer_pauses(const struct handle *h)
 {
@@ -47,29 +48,38 @@ void commit_end_holds(struct mount *m)
         commit_end_hold(h);
 }
 
-static void tick(uv_timer_t *timer)
+static void check_idle(uv_timer_t *timer)
 {
     struct mount *m = timer->data;
     uint64_t now_us = mount_now_us(m);
-    for (struct handle *h; (h = expired_hold(m, now_us));)
-        commit_end_hold(h);
     for (struct handle *h = m->shared->dirty, *next; h; h = next) {
         check_writes(handle_ref(h), now_us);
         next = h->dirty.next;
         handle_unref(h);
     }
+}
+
+static void check_waits(uv_timer_t *timer)
+{
+    struct mount *m = timer->data;
+    for (struct handle *h; (h = expired_hold(m, mount_now_us(m)));)
+        commit_end_hold(h);
     park_check(m); /* A reader may wait for a writer's pause. */
     calls_time_out(m);
-    if (!m->shared->dirty && !m->shared->holds)
-        uv_timer_stop(timer);
+    if (m->shared->dirty || m->shared->holds)
+        return;
+    uv_timer_stop(&m->shared->idle);
+    uv_timer_stop(timer);
 }
 
 void commit_when_idle(struct handle *h)
 {
     struct shared_mount *s = h->m->shared;
     dirty_update_lists(h);
-    if ((s->dirty || s->holds) && !uv_is_active((uv_handle_t *)&s->idle))
-        uv_timer_start(&s->idle, tick, TICK_MS, TICK_MS);
+    if ((!s->dirty && !s->holds) || uv_is_active((uv_handle_t *)&s->waits_timer))
+        return;
+    uv_timer_start(&s->idle, check_idle, IDLE_CHECK_MS, IDLE_CHECK_MS);
+    uv_timer_start(&s->waits_timer, check_waits, WAITS_CHECK_MS, WAITS_CHECK_MS);
 }
 
 void commit_schedule(struct handle *h, const struct call *c)

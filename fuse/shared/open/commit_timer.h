@@ -7,7 +7,7 @@
 
 /* Records that the call has changed the pending batch. Written data is committed after a second without changes. */
 void commit_schedule(struct handle *h, const struct call *c);
-/* Starts the timer, if the handle has writes or a hold. */
+/* Starts the timers, if the handle has writes or a hold. */
 void commit_when_idle(struct handle *h);
 void commit_end_holds(struct mount *m); /* Before an upgrade, or the end of the mount. */
 /* True if the handle's writer has done nothing for a second. */

@@ -44,6 +44,8 @@ bool direct_may_send(const struct call *c, const struct inode *n)
     return bytes_in_flight(n) < WINDOW_BYTES && !inode_writeback_blocked(n);
 }
 
+bool direct_is_idle(const struct call *c, const struct inode *n) { return !bytes_in_flight(n); }
+
 void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, bool acknowledged,
                  call_done *done)
 {
@@ -56,6 +58,7 @@ void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes
                            .ranges = &(struct kv_range){offset, (uint32_t)data.len},
                            .data = data};
     users_set_writer(&h->users, call_thread(c));
+    h->dirty.replaces = false;
     h->direct.bytes += data.len;
     c->since_us = MAX(c->since_us, h->direct.progress_us); /* A queue that advances causes no time-out. */
     c->bypasses_buffer = true;

@@ -21,7 +21,9 @@ struct direct {
 bool direct_writes_through(const struct handle *h, uint64_t offset, size_t len);
 bool direct_read_passes(const struct handle *h, uint64_t offset, size_t len);
 
-bool direct_may_send(const struct call *c, const struct inode *n); /* A condition for park(). */
+/* Conditions for park(). */
+bool direct_may_send(const struct call *c, const struct inode *n);
+bool direct_is_idle(const struct call *c, const struct inode *n); /* No write of the file is being written through. */
 
 /* Sends the Patch. `done` must call direct_replied first, and park_check last. */
 void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, bool acknowledged,

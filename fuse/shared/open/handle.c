@@ -194,5 +194,6 @@ bool handle_is_open_in(const struct handle *h, long process) { return users_has_
 bool handle_still_open(struct handle *h, int tid, struct task_status why, uint64_t files)
 {
     bool written = handle_committing(h) || h->pending.buffer.written;
-    return users_still_open(&h->users, file_of(h), written, tid, why, files);
+    enum unstored what = written ? UNSTORED_WRITES : h->dirty.created ? UNSTORED_CREATION : UNSTORED_TRUNCATION;
+    return users_still_open(&h->users, file_of(h), what, tid, why, files);
 }

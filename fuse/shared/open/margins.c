@@ -31,6 +31,12 @@ struct margin margins_get(const struct mount *m, const struct inode *n)
     return known->node_id == scope->id ? known->margin : (struct margin){0};
 }
 
+bool margins_lack_room(const struct mount *m, const struct inode *dir)
+{
+    const struct margin margin = margins_get(m, dir);
+    return margin.reported_us && !margin.bytes;
+}
+
 static bool is_older(const struct mount *m, const struct inode *n, uint64_t age_us)
 {
     return mount_format(m) >= FORMAT_HOLDS && mount_now_us(m) - margins_get(m, n).reported_us >= age_us;

@@ -9,6 +9,8 @@
 /* Records the margin in a reply about `n`. A refusal leaves none. */
 void margins_note(struct mount *m, const struct inode *n, const struct client_effect *e);
 struct margin margins_get(const struct mount *m, const struct inode *n);
+/* True if a file that is created in the directory might not fit. */
+bool margins_lack_room(const struct mount *m, const struct inode *dir);
 
 /* These return true if the call must first send margins_probe(). An open also learns from it whether the directory is
  * another mount's volume. `n` is the file, or the directory in which the open will create it. */

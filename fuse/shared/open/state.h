@@ -34,7 +34,8 @@ struct shared_mount {
     struct refresh_state refresh;
     struct handle *dirty;     /* Open files with writes that are buffered or in flight (dirty.h). */
     struct handle *holds;     /* Open files with a hold (hold.h). */
-    uv_timer_t idle;          /* Runs while one of those lists is not empty. */
+    uv_timer_t idle;           /* These two run while one of those lists is not empty (commit_timer.h). */
+    uv_timer_t waits_timer;
     uv_timer_t renew_timer;   /* Runs while a file in `dirty` may have a multipart upload. */
     struct handle *mapped;    /* Open files with `may_be_mapped` (handle.h). */
     uint64_t ahead_bytes;     /* The most that the prefetched blocks take (ahead.h). */

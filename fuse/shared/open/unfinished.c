@@ -81,19 +81,23 @@ static bool replaces(const struct handle *h)
     return handle_is_dirty(h) ? write_buffer_is_value(b) && !b->fresh : h->dirty.replaces;
 }
 
-/* A replacement takes effect at its close, so it may follow an append, or the first contents of an empty file. */
-static bool may_precede_replacement(const struct handle *self, bool appends)
+/* True if the change may come before the replacement of `h`, which takes effect at its close. That holds for the first
+ * contents of an empty file, and for an append beside a writer at work. An append to a log that was emptied and then
+ * left alone must not go behind the old lines. */
+static bool may_precede(const struct handle *h, const struct handle *self, bool appends, const struct call *c)
 {
-    return appends || handle_hides_value(self) || (self->dirty.empty && !handle_is_rdwr(self));
+    if (appends)
+        return h->pending.buffer.written || !(commit_writer_pauses(h) || handle_is_of_thread(h, c));
+    return handle_hides_value(self) || (self->dirty.empty && !handle_is_rdwr(self));
 }
 
-static bool has_earlier_value(const struct handle *h, const struct handle *self, bool appends)
+static bool has_earlier_value(const struct handle *h, const struct handle *self, bool appends, const struct call *c)
 {
     if (h->hold.state == HOLD_OPEN || (h->hold.state == HOLD_ENDING && handle_is_dirty(h)))
         return true;
     if (!handle_is_dirty(h) || h->commit.failed || dirty_only_creates(h))
         return false;
-    return write_buffer_is_value(dirty_oldest_buffer(h)) && !(replaces(h) && may_precede_replacement(self, appends));
+    return write_buffer_is_value(dirty_oldest_buffer(h)) && !(replaces(h) && may_precede(h, self, appends, c));
 }
 
 bool unfinished_precedes_change(struct handle *self, bool appends, struct call *c, call_then *again)
@@ -102,7 +106,7 @@ bool unfinished_precedes_change(struct handle *self, bool appends, struct call *
     for (struct handle *h = self->node->handles; h && handle_may_write(h); h = h->node_next) {
         if (h == self)
             continue;
-        bool publishes = !is_own_value && has_earlier_value(h, self, appends);
+        bool publishes = !is_own_value && has_earlier_value(h, self, appends, c);
         if (publishes || (!is_own_value && !handle_is_dirty(h)))
             h->dirty.replaces = false; /* Its later writes must not wipe this one. */
         if (!publishes && !(h->dirty.growth.budget && handle_is_dirty(h)))

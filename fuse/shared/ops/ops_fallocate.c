@@ -83,6 +83,7 @@ static void patch(struct fallocate_call *c)
     q.flags = KV_UNCLOSED | KV_BASE_BEFORE | (c->from < c->to ? KV_PUNCH : 0) | (c->size_min ? KV_GROW : 0);
     if (call->clears_suid)
         q.flags |= KV_CLEAR_SUID;
+    c->h->dirty.replaces = false;
     call->bypasses_buffer = true;
     call_ask_node(call, call->node, &q, patched);
 }

@@ -27,6 +27,7 @@ struct open_call {
     bool probed;                   /* it has asked for the margin */
     uint64_t hold;                 /* of an exclusive creation, until its handle has it */
     uint32_t mode, shard;          /* create */
+    uint32_t asked_mode;           /* create: before the umask */
     char name[KEY_COMPONENT_BYTES_MAX + 1]; /* create */
 };
 
@@ -336,6 +337,7 @@ static void create_excl_done(struct call *call, const struct client_effect *e)
     attr_seen(call->m, n, &a);
     struct handle *h = create_handle(c, n);
     h->dirty.empty = true;
+    h->dirty.replaces = (c->fi.flags & (O_ACCMODE | O_TRUNC | O_APPEND | O_EXCL)) == (O_WRONLY | O_TRUNC);
     close_notice_stored(&h->notice, call, n, e->reply);
     create_holds(c, h, e);
     create_reply(c, n, h);
@@ -366,27 +368,9 @@ static void create_numbers_came(struct call *call, const struct client_effect *e
     create_buffered(c, numbers_next(&call->m->shared->numbers, c->shard));
 }
 
-static void create_probed(struct call *call, const struct client_effect *e)
-{
-    struct open_call *c = (struct open_call *)call;
-    struct key k;
-    enum rgkv_err err = e->err == RGKV_NOT_FOUND ? RGKV_OK : e->err;
-    margins_note(call->m, call->node, e);
-    if (err || (err = tree_child_key(call->node, c->name, &k)))
-        call_reply_err(call, err, e->why);
-    else
-        create_numbered(c, &k);
-}
-
 /* What it is shown to be now it stays, also when it is stored. */
 static void create_numbered(struct open_call *c, const struct key *k)
 {
-    if (!c->probed && margins_open_probes(c->call.m, c->call.node)) {
-        const struct kv_request q = margins_probe(key_bytes_of(k));
-        c->probed = true;
-        call_ask(&c->call, &q, create_probed);
-        return;
-    }
     c->shard = client_key_shard(net_client_engine(c->call.m->client), key_bytes_of(k));
     uint64_t number = numbers_next(&c->call.m->shared->numbers, c->shard);
     if (number)
@@ -395,28 +379,59 @@ static void create_numbered(struct open_call *c, const struct key *k)
         call_ask(&c->call, &(struct kv_request){.op = KV_NUMBERS, .key = key_bytes_of(k), .n_numbers = NUMBERS_AT_ONCE}, create_numbers_came);
 }
 
+static void create_stored(struct open_call *c, const struct key *k)
+{
+    struct call *call = &c->call;
+    const struct fuse_ctx *who = fuse_req_ctx(call->req);
+    struct kv_request q = {.op = KV_PUT, .flags = KV_CREATE_ONLY | KV_UNCLOSED, .key = key_bytes_of(k), .asks_margin = true,
+                           .mode = c->asked_mode & 07777, .uid = who->uid, .gid = attr_new_gid(call->node, who)};
+    attr_new_mode(call->node, who, &q);
+    call->release = create_release;
+    q.hold = c->hold = hold_suits(call->m, c->fi.flags) ? net_client_hold_begin(call->m->client) : 0;
+    call_ask(call, &q, create_excl_done);
+}
+
+static void create_probed(struct call *call, const struct client_effect *e);
+
+/* A creation is buffered unless only the store can decide it: it is exclusive, inherits a list, or may not fit. */
+static void create_begin(struct open_call *c, const struct key *k)
+{
+    struct call *call = &c->call;
+    const struct kv_request probe = margins_probe(key_bytes_of(k));
+    bool is_stored = c->fi.flags & O_EXCL || (call->m->options->acl && attr_passes_acl_on(call->node));
+    if (!is_stored && !c->probed && margins_open_probes(call->m, call->node))
+        call_ask(call, &probe, create_probed);
+    else if (is_stored || margins_lack_room(call->m, call->node))
+        create_stored(c, k);
+    else
+        create_numbered(c, k);
+}
+
+static void create_probed(struct call *call, const struct client_effect *e)
+{
+    struct open_call *c = (struct open_call *)call;
+    struct key k;
+    enum rgkv_err err = e->err == RGKV_NOT_FOUND ? RGKV_OK : e->err;
+    c->probed = true;
+    margins_note(call->m, call->node, e);
+    if (err || (err = tree_child_key(call->node, c->name, &k)))
+        call_reply_err(call, err, e->why);
+    else
+        create_begin(c, &k);
+}
+
 void fs_create(fuse_req_t req, fuse_ino_t parent, const char *name, mode_t mode, struct fuse_file_info *fi)
 {
     struct key k;
     struct open_call *c = ops_begin_name(req, parent, name, "create", sizeof *c, &k);
     if (!c)
         return;
-    const struct fuse_ctx *who = fuse_req_ctx(req);
     c->fi = *fi;
     c->call.changes = true;
-    c->mode = mode & ~who->umask;
+    c->asked_mode = mode;
+    c->mode = mode & ~fuse_req_ctx(req)->umask;
     memcpy(c->name, name, strlen(name) + 1);
-    struct kv_request q = {.op = KV_PUT, .flags = KV_CREATE_ONLY | KV_UNCLOSED, .key = key_bytes_of(&k),
-                           .mode = mode & 07777, .uid = who->uid, .gid = attr_new_gid(c->call.node, who)};
-    attr_new_mode(c->call.node, who, &q);
-    if (!(fi->flags & O_EXCL) && !(c->call.m->options->acl && attr_passes_acl_on(c->call.node))) { /* Only the store inherits lists. */
-        create_numbered(c, &k);
-        return;
-    }
-    c->call.release = create_release;
-    q.hold = c->hold = hold_suits(c->call.m, fi->flags) ? net_client_hold_begin(c->call.m->client) : 0;
-    q.asks_margin = true;
-    call_ask(&c->call, &q, create_excl_done);
+    create_begin(c, &k);
 }
 
 /* ---- O_TMPFILE ---- */

@@ -155,11 +155,16 @@ static void lookup_done(struct call *call, const struct client_effect *e)
 
 static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
 {
+    const struct inode *n = inode_child(&c->call.m->inodes, c->call.node, c->name);
+    struct kv_request q = {.op = op, .length = op == KV_GET ? PIN_HEAD_BYTES_MAX : 0};
     struct key k;
-    if (tree_child_key(c->call.node, c->name, &k))
+    if (tree_child_key(c->call.node, c->name, &k)) {
         call_reply_errno(&c->call, ENOENT);
-    else
-        call_ask(&c->call, &(struct kv_request){.op = op, .key = key_bytes_of(&k), .length = op == KV_GET ? PIN_HEAD_BYTES_MAX : 0}, done);
+        return;
+    }
+    q.key = key_bytes_of(&k);
+    q.hints.is_held = op == KV_GET && n && n->has_hold;
+    call_ask(&c->call, &q, done);
 }
 
 /* The retry of an open needs a fetched version. So a buffered creation is stored first, as the open would do anyway. */
@@ -189,7 +194,7 @@ static void lookup_closed(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
     else if (h)
         commit_settle_briefly(h, call, lookup_closed);
-    else if ((replaced_expected(call->m, call->node) || replaced_retry(call, call->node, c->name)) && !(n && n->has_hold))
+    else if ((replaced_expected(call->m, call->node) && !(n && n->has_hold)) || replaced_retry(call, call->node, c->name))
         lookup_ask(c, KV_GET, lookup_fetched);
     else
         lookup_ask(c, KV_STAT, lookup_done);

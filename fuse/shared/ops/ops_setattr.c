@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include "fuse/core/call/park.h"
 #include "fuse/core/call/root.h"
 #include "fuse/core/inode/creation.h"
 #include "fuse/shared/open/attr.h"
@@ -302,6 +303,8 @@ static void resized(struct call *call, enum rgkv_err err, const char *why)
         refused_pages_zeroed(call->node, c->size, UINT64_MAX);
     if (!err && c->h)
         c->h->failed_direct.own_end = c->size;
+    if (c->h && handle_updates(c->h)) /* A database needs each write's own result, so no new value follows. */
+        c->h->dirty.empty = false;
     if (err)
         call_reply_err(call, err, why);
     else
@@ -323,6 +326,10 @@ static void resize_handle(struct call *call, enum rgkv_err err, const char *why)
     struct handle *h = c->h;
     if (err) {
         call_reply_err(call, err, why);
+        return;
+    }
+    if (!c->size && !direct_is_idle(call, call->node)) { /* A Patch in flight could be stored after the truncation. */
+        park(call, call->node, direct_is_idle, resize_handle);
         return;
     }
     if (unfinished_precedes_change(h, false, call, resize_handle))
