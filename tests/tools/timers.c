@@ -7,7 +7,8 @@
  *
  * If the file `hurry` exists when an upload begins, the mount renews its uploads ten times a second.
  *
- * RGKV_AHEAD names a file, for a mount or a node. Each of its bytes advances the monotonic clocks by a second. */
+ * RGKV_AHEAD names a file, for a mount or a node. Each of its bytes advances the monotonic clocks by a second.
+ * RGKV_PAUSES does the same for the clock by which a mount measures its writers' pauses, but not for its leases. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <limits.h>
@@ -56,16 +57,23 @@ int uv_timer_start(uv_timer_t *handle, uv_timer_cb cb, uint64_t timeout, uint64_
     return REAL(uv_timer_start)(handle, cb, timeout, repeat);
 }
 
+static time_t seconds_in(const char *variable)
+{
+    const char *path = getenv(variable);
+    struct stat file;
+    return path && stat(path, &file) == 0 ? file.st_size : 0;
+}
+
 static int read_clock(clockid_t clock_id, struct timespec *tp)
 {
     static typeof(&clock_gettime) real;
     if (!real)
         real = REAL(clock_gettime);
-    const char *path = clock_id == CLOCK_MONOTONIC || clock_id == CLOCK_BOOTTIME ? getenv("RGKV_AHEAD") : NULL;
-    struct stat file;
     int result = real(clock_id, tp);
-    if (!result && path && stat(path, &file) == 0)
-        tp->tv_sec += file.st_size;
+    if (!result && (clock_id == CLOCK_MONOTONIC || clock_id == CLOCK_BOOTTIME))
+        tp->tv_sec += seconds_in("RGKV_AHEAD");
+    if (!result && clock_id == CLOCK_MONOTONIC)
+        tp->tv_sec += seconds_in("RGKV_PAUSES");
     return result;
 }
 

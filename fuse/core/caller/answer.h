@@ -15,8 +15,8 @@ enum answer { ANSWER_NO, ANSWER_UNKNOWN, ANSWER_YES }; /* An upgrade saves these
     X(IS_ASKED_TO_END, true, "any signal ends a call after 3 s, if the cluster is silent")                             \
     X(EXITS, false, "a close reports the error of its commit")                                                         \
     X(EXECUTES, false, "a close by the writer commits")                                                                \
-    X(IS_SAME_PROCESS, false, "other threads do not see a new value before it is whole")                               \
-    X(INHERITED_FILE, false, "nor do the writer's children, and inherited pages follow no lock")                       \
+    X(IS_SAME_PROCESS, false, "the close or fsync of another thread stores no new value")                              \
+    X(INHERITED_FILE, false, "nor do those of the writer's children; inherited pages follow no lock")                  \
     X(KEEPS_FILE_OPEN, true, "an emptied file is stored at its release, and not at a close")                           \
     X(HOLDS_LOCK, true, "a lock passes on only after the buffered writes, even if their group is down")                \
     X(IS_IN_SAME_CALL, true, "the second lookup of a moved directory gets an alias")                                   \

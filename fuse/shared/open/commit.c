@@ -355,7 +355,8 @@ static void commit_done(struct call *c, const struct client_effect *e)
     if (goes_on(h, e))
         return;
     h->margin = (struct margin){e->err ? 0 : e->reply->margin_bytes, mount_now_us(h->m)};
-    margins_note(h->m, h->node, e);
+    if (!e->err || is_lack_of_space(e->err))
+        margins_note(h->m, h->node, e);
     if (!e->err) {
         close_notice_stored(&h->notice, c, h->node, e->reply);
         hold_replied(h, b->unanswered && b->buffer.written && !e->request->fence.len);

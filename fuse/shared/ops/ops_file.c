@@ -387,7 +387,8 @@ static void create_stored(struct open_call *c, const struct key *k)
                            .mode = c->asked_mode & 07777, .uid = who->uid, .gid = attr_new_gid(call->node, who)};
     attr_new_mode(call->node, who, &q);
     call->release = create_release;
-    q.hold = c->hold = hold_suits(call->m, c->fi.flags) ? net_client_hold_begin(call->m->client) : 0;
+    if (hold_suits(call->m, c->fi.flags) && call->m->options->commit != COMMIT_CLOSE)
+        q.hold = c->hold = net_client_hold_begin(call->m->client);
     call_ask(call, &q, create_excl_done);
 }
 

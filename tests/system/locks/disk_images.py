@@ -201,6 +201,6 @@ def only_a_reader_that_expects_writers_opens_an_image_in_a_volume(a: str, b: str
         equal(qemu_img("compare", "-U", image, f"{a}/copy.raw") + qemu_img("map", "-U", image), "")
         assert "Failed to lock" in qemu_img("convert", image, f"{a}/copy.raw")
         writer = Disk(image)
-        writer.refuses(writer.open, "Failed to lock")
+        writer.refuses(writer.open, "Read-only file system")
     for start, length in ((0, 0), (100, 2), (0x40000000, 1)):  # The last one is SQLite's.
         equal(outcome(fcntl.lockf, os.open(image, os.O_RDONLY), fcntl.LOCK_SH, length, start), "EROFS")

@@ -221,10 +221,13 @@ def after_a_loss_the_file_fails_until_its_writers_have_closed_it(a: str, b: str)
     fd = buffered(a, b)
     put(f"{top_a}/.ctrl/mount/options", b"timeout=1\n")
     os.kill(node, signal.SIGSTOP)
-    error = outcome(os.fsync, fd)
+    timed_out = outcome(os.fsync, fd)
+    put(f"{top_a}/.ctrl/mount/abort", b"all\n")
     os.kill(node, signal.SIGCONT)
     put(f"{top_a}/.ctrl/mount/options", b"timeout=30\n")
-    assert error in ("ETIMEDOUT", "EHOSTDOWN"), error
+    equal(timed_out, "ETIMEDOUT")
+    error = outcome(os.fsync, fd)
+    assert error in ("ETIMEDOUT", "EIO"), error
     assert b"buffered writes are lost" in read(f"{top_a}/.ctrl/error"), "the error log is silent"
     upgrade()
     reader, appender = os.open(f"{a}/f", os.O_RDONLY), os.open(f"{a}/f", os.O_WRONLY | os.O_APPEND)

@@ -4,6 +4,7 @@
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 150
 
+hold_timers
 one_group
 
 # ---- a working cluster ----
@@ -151,9 +152,9 @@ hung() {
 
 hung fsync "an fsync that was interrupted can be called again" <<'PY'
 fd = os.open(mount + "/synced", os.O_WRONLY | os.O_TRUNC)
+os.write(fd, b"x" * 8192)  # staged
 step(me + ".ready")
 wait_for("hangs")
-os.write(fd, b"x" * 8192)  # staged
 interrupted("op=fsync path=/synced", errno.EINTR, "fsync", fd)
 assert call("fsync", fd) == 0
 assert os.stat(mount + "/synced").st_size == 8192
@@ -170,17 +171,17 @@ assert open(mount + "/appended").read() in ("first\nthird\n", "first\nsecond\nth
 PY
 hung close "a close that was interrupted does not look like one that succeeded, and what was written arrives" <<'PY'
 fd = os.open(mount + "/closed", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+os.write(fd, b"x" * 8192)  # staged
 step(me + ".ready")
 wait_for("hangs")
-os.write(fd, b"x" * 8192)  # staged
 interrupted("op=flush path=/closed", errno.ETIMEDOUT, "close", fd)
 until("what was written", lambda: os.stat(mount + "/closed").st_size == 8192)
 PY
 hung behind "a write that was interrupted before it was sent is not sent later" <<'PY'
 fd = os.open(mount + "/behind", os.O_WRONLY | os.O_CREAT | os.O_TRUNC)
+os.write(fd, b"x" * 8192)  # staged
 step(me + ".ready")
 wait_for("hangs")
-os.write(fd, b"x" * 8192)  # staged
 flusher = threading.Thread(target=call, args=("close", os.dup(fd)))
 flusher.start()
 under_way("op=flush path=/behind")
@@ -276,7 +277,7 @@ sets.join()
 go_on()
 looks.join()
 told = open(mount + "/.ctrl/error").read()
-assert " setattr /synced ETIMEDOUT group 101 did not answer in time" in told, told
+assert " setattr /synced ETIMEDOUT the cluster did not answer in time; the mount is still sending" in told, told
 PY
 
 check "those who waited behind a call that timed out do not wait a time-out of their own" python3 - "$work/s" "${node_pid[1]}" "$work" <<PY

@@ -161,7 +161,7 @@ def stat_shows_the_new_size_while_old_versions_are_read(k, a):
 
 
 @scene
-def a_writer_sees_its_buffered_size_and_other_processes_do_not(k, a):
+def all_processes_see_the_size_of_a_buffered_value(k, a):
     warm(f"{k}/f")
     with open(f"{k}/f", "wb", buffering=0) as writer:
         wait_until(lambda: "op=invalidate" not in read(f"{K}/.ctrl/mount/inflight"))
@@ -169,7 +169,7 @@ def a_writer_sees_its_buffered_size_and_other_processes_do_not(k, a):
         writer.write(b"x" * 8192)
         other = subprocess.run(["stat", "-c", "%s", f"{k}/f"], capture_output=True, close_fds=True).stdout
         assert os.fstat(writer.fileno()).st_size == 8192
-        assert int(other) == 3 or os.stat(f"{a}/f").st_size == 8192, other
+        assert int(other) == 8192, other
     assert look(f"{k}/f") == look(f"{a}/f")
 
 

@@ -153,9 +153,9 @@ os.chdir(sys.argv[1])
 os.setxattr(".", "user.rgkv.max", b"64K")
 with open("f", "wb") as f: f.write(b"old")
 fd = os.open("f.new", os.O_WRONLY | os.O_CREAT | os.O_EXCL)
-os.write(fd, b"x" * 131072)
-for call, name in (os.rename, "f"), (os.rename, "f"), (os.link, "g"):
-    try: call("f.new", name), sys.exit(f"{call.__name__} has succeeded")
+calls = (os.write, fd, b"x" * 131072), (os.rename, "f.new", "f"), (os.rename, "f.new", "f"), (os.link, "f.new", "g")
+for call, *args in calls:
+    try: call(*args), sys.exit(f"{call.__name__} has succeeded")
     except OSError as e: assert e.errno == errno.EDQUOT, e
 assert open("f", "rb").read() == b"old"
 os.unlink("f.new")

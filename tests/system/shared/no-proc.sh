@@ -79,17 +79,19 @@ def an_emptied_file_is_stored_at_its_release(a, b):
     wait_until(20, lambda: read(f"{b}/f") == b"", "the empty file is stored")
 
 @rows("IS_SAME_PROCESS")
-def only_the_writing_thread_sees_its_new_value(a, b):
-    half_written(f"{a}/f")
-    equal((os.stat(f"{a}/f").st_size, in_thread(os.stat, f"{a}/f").result().st_size), (8192, 3))
+def the_close_of_another_thread_stores_nothing(a, b):
+    fd = half_written(f"{a}/f")
+    in_thread(os.close, os.dup(fd)).result()
+    equal(read(f"{b}/f"), b"old")
 
 @rows("INHERITED_FILE")
-def the_writers_child_sees_the_old_value(a, b):
-    half_written(f"{a}/f")
+def nor_does_the_close_of_the_writers_child(a, b):
+    fd = half_written(f"{a}/f")
     def child():
-        equal(os.stat(f"{a}/f").st_size, 3)
+        os.close(fd)
         yield
     Process(child)
+    equal(read(f"{b}/f"), b"old")
 
 # ---- moved names ----
 

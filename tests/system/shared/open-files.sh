@@ -27,9 +27,14 @@ def buffer(fd, data):
     os.pwrite(fd, b".", 0), os.pwrite(fd, data, 0)
 def inflight(): return open(mount + "/.ctrl/mount/inflight").read()
 def commit_failure(on, path):
-    """A commit times out, unless a health probe has found the node silent first: then it is not even sent."""
-    found = re.search(f" commit {path} (ETIMEDOUT|EHOSTDOWN) ", open(on + "/.ctrl/error").read())
+    """The errno of an aborted commit. It depends on whether the commit had been sent."""
+    found = re.search(f" commit {path} (ETIMEDOUT|EIO) ", open(on + "/.ctrl/error").read())
     return found and found[1]
+def abort(on): open(on + "/.ctrl/mount/abort", "w").write("all\n")
+def await_commit(on, path):
+    end = time.monotonic() + 10
+    while f"op=commit path={path} " not in open(on + "/.ctrl/mount/inflight").read():
+        assert time.monotonic() < end; time.sleep(0.01)
 def ops(what): return sum(("op=%s " % what) in l for l in inflight().splitlines())
 def wait_ops(what, n):
     end = time.monotonic() + 5
@@ -78,6 +83,7 @@ fd = os.open(c + "/unknown", os.O_WRONLY)
 buffer(fd, b"C" * 4096)                            # staged
 hang()
 r = libc.fsync(fd); e = errno.errorcode.get(ctypes.get_errno()) if r else "ok"
+abort(c)
 go_on()
 print("fsync:", e)
 end = time.monotonic() + 5
@@ -103,7 +109,10 @@ for who in ("looks", "ends"):
     open(c + "/.ctrl/error", "w").write("\n")
     buffer(fd, b"C" * 4096)                        # staged; after 1 s of silence it is sent
     hang()
-    if looker: looker.communicate(b"\n")
+    if looker: looker.stdin.write(b"\n"), looker.stdin.close()
+    await_commit(c, "/told")
+    abort(c)
+    if looker: looker.wait()
     end = time.monotonic() + 10
     while not commit_failure(c, "/told") and time.monotonic() < end: time.sleep(0.01)
     if not looker and os.fork() == 0: os._exit(0)  # a child that has it open: what its end is told nobody hears
@@ -124,8 +133,8 @@ open(mount + "/asked", "wb").write(b"." * 8192)
 os.setxattr(mount + "/asked", "user.x", b"value")
 fd, rd = os.open(c + "/asked", os.O_WRONLY), os.open(c + "/asked", os.O_RDONLY)
 open(c + "/.ctrl/error", "w").write("\n")
-buffer(fd, b"C" * 4096)                            # staged; after 1 s of silence it is sent
 hang()
+writer = Call("write", fd, b"C", 1)                # Its commit times out.
 def wait_for(f, *args):
     end = time.monotonic() + 10
     while not f(*args): assert time.monotonic() < end; time.sleep(0.01)
@@ -134,7 +143,7 @@ wait_for(lambda: re.search("op=commit path=/asked age_us=1[2-9].{5} ", open(c + 
 value, names = ctypes.create_string_buffer(16), ctypes.create_string_buffer(100)
 get, listed = Call("fgetxattr", rd, b"user.x", value, 16), Call("flistxattr", rd, names, 100)
 wait_for(lambda: "op=listxattr" in open(c + "/.ctrl/mount/inflight").read())
-wait_for(commit_failure, c, "/asked")
+assert writer.end() == "ETIMEDOUT"
 go_on()
 r = get.end(), listed.end()
 print("fgetxattr, flistxattr:", r, value.value, names.value, open(c + "/.ctrl/error").read())
@@ -146,17 +155,18 @@ from held import *
 import subprocess
 c = sys.argv[3]
 open(mount + "/last", "wb").write(b"." * 8192)
-writer = subprocess.Popen([sys.executable, "-c", "import os, sys; f = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC); print(flush=True); input(); os.write(f, b'x' * 4096)",
+writer = subprocess.Popen([sys.executable, "-c", "import os, sys; f = os.open(sys.argv[1], os.O_WRONLY | os.O_TRUNC); os.write(f, b'x' * 4096); print(flush=True); input()",
                            c + "/last"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 writer.stdout.readline()
 open(c + "/.ctrl/error", "w").write("\n")
 hang()
 writer.communicate(b"\n")                          # its last close is that of its end: nobody can be told
 subprocess.run(["stat", c + "/last"], capture_output=True)
+abort(c)
 go_on()
 log = open(c + "/.ctrl/error").read()
 print("the writer's status", writer.returncode, "log:", log)
-sys.exit(" /last ETIMEDOUT" not in log)
+sys.exit(not re.search(" (commit|release) /last E", log))
 PY
 
 head -c 12m /dev/zero | tr '\0' z >"$a/ahead"
@@ -525,7 +535,7 @@ PY
 
 hold_timers
 mount_start untimed || exit 1
-check "who looks at a file that another process still makes publishes no part of it" python3 - "$work/untimed" "$b" <<'PY'
+check "of all who look at a file whose writer pauses, only a reader publishes the written part" python3 - "$work/untimed" "$b" <<'PY'
 import os, subprocess, sys, time
 a, b = sys.argv[1:]
 sh = subprocess.Popen(["sh"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)  # forked before anything is open
@@ -549,7 +559,7 @@ for new in (True, False):
     for command in (f"touch -d 2001-01-01 {a}/f", f"touch {a}/f", f"chmod 600 {a}/f", f"stat {a}/f", f"cat {a}/f", f"ls -l {a}"):
         size = seen(command, new)
         print("a new file" if new else "an old one", command.split()[0], size)
-        bad += size != (0 if new else 100)
+        bad += size != (8192 if command.startswith("cat") else 0 if new else 100)
 sys.exit(bad > 0)
 PY
 

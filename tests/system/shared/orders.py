@@ -9,7 +9,8 @@ The call 2B.rename.a.c means that process 2 renames a to c on mount B. A process
 `own` descriptor. An order in which a lock would wait is not run.
 
 The rules have no clock, so no timer may send a buffer. orders.sh holds the idle timer. A mount also sends its buffers when it
-returns a lock that has been unused for a minute, so mount C takes the locks away a few orders later."""
+returns a lock that has been unused for a minute, so mount C takes the locks away a few orders later. A call that
+waits for another process's new value could only wait out that writer's second, so the mounts' clocks skip the second."""
 import errno, fcntl, itertools, mmap, multiprocessing, os, sys
 
 sys.dont_write_bytecode = True
@@ -200,6 +201,7 @@ def make_directories(mounts):
 class Processes:
     def __init__(self, mounts):
         directories = make_directories(mounts)
+        self.mounts = mounts
         self.own = Files(directories)
         self.pipes = {}
         self.serial = 0
@@ -214,6 +216,13 @@ class Processes:
             return self.own.run(*request)
         self.pipes[call.process].send(request)
         return self.pipes[call.process].recv()
+
+    def skip_second(self, mounts: set[str]) -> None:
+        """Advances the clocks, and wakes the mounts so that they notice."""
+        with open(os.environ["RGKV_PAUSES"], "ab") as pauses:
+            pauses.write(b".")
+        for mount in mounts:
+            os.close(os.open(f"{self.mounts[mount]}/.ctrl/mount/inflight", os.O_RDONLY))
 
     def take_old_locks(self) -> None:
         serial = self.serial - LOCK_KEPT_ORDERS
@@ -263,11 +272,19 @@ def run_order(processes, size, order):
             sys.exit(f"The file {name} cannot be made: {result}")
     states, trace, wanted, descriptors = [rules.State(size == "small")], [], None, {}
     locks: dict[int, str] = {}
+    writers: dict[int, str] = {}  # The mounts of those whose last call was less than a second ago.
     for call in with_ending(order):
         uses_descriptor = call.verb in ("read", "write", "close", "mmap", "size") or call.args == ("own",)
         if uses_descriptor and call.process not in descriptors or call.verb == "unlock" and call.process not in locks:
             continue
+        if writers.keys() - {call.process}:
+            processes.skip_second(set(writers.values()))
+            writers.clear()
         result = processes.run(size, call)
+        if call.verb in ("open", "write") and call.args != ("a", "read"):
+            writers[call.process] = call.mount
+        elif call.verb == "close":
+            writers.pop(call.process, None)
         trace.append((call, result))
         if call.verb == "lock":
             locks[call.process] = call.mount

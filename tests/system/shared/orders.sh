@@ -12,6 +12,7 @@ fi
 if [ "$1" = long ]; then limit 14400; else limit 600; fi
 hold_timers
 cluster_start 1
+export RGKV_PAUSES=$work/pauses
 mount_start a hard || exit 1
 mount_start b hard || exit 1
 mount_start c hard,cache=none || exit 1

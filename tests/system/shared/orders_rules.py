@@ -177,15 +177,17 @@ def before(state, call):
     own = state.open.get(call.process)
     number = state.names.get(call.args[0]) if by_name else own and own.file
     only_looks = call.verb in ("read", "stat", "mmap", "size") or call.verb == "open" and call.args[1] == "read"
+    opens_to_read = call.verb == "open" and call.args[1] in READING
+    reads = opens_to_read or call.verb == "read"
     for process, fd in state.open.items():
         if process == call.process or fd.mount != call.mount or not fd.has_unsent():
             continue
         if call.verb == "open" and call.args[0] == fd.hidden_name:
             states = [new for old in states for new in store_new_file(old, process)]
             continue
-        if fd.truncated is not None and only_looks and not fd.unlocked:
-            continue  # The new contents "stay hidden from other processes".
-        must = fd.truncated is None and fd.file == number and (by_name or only_looks)
+        if fd.truncated is not None and only_looks and not fd.unlocked and not (reads and fd.file == number):
+            continue  # Only a reader of the file gets the new value of a writer that pauses.
+        must = fd.file == number and (opens_to_read if fd.truncated is not None else by_name or only_looks)
         states = [new for old in states for new in send_early(old, process)] + ([] if must else states)
     return states
 
@@ -310,7 +312,11 @@ def do_stat(state, call, name):
     if name not in state.names:
         return [("ENOENT", state)]
     number = state.names[name]
-    return [(f"size {len(state.files[number].values[-1].data)}, {state.links(number)} links", state)]
+    here = [fd for fd in state.open.values() if (fd.mount, fd.file) == (call.mount, number)]
+    sizes = [fd.offset for fd in here if fd.truncated is not None]  # "Sizes show the progress."
+    if not sizes or any(fd.mode in READING for fd in here):
+        sizes.append(len(state.files[number].values[-1].data))
+    return [(f"size {size}, {state.links(number)} links", state) for size in sizes]
 
 
 def do_cat(state, call, name):

@@ -81,7 +81,8 @@ def fsync_through_another_descriptor_reports_a_refused_new_value(a: str, b: str)
     put(f"{a}/f")
     os.setxattr(b, "user.rgkv.max", b"1")
     reader, writer = os.open(f"{a}/f", os.O_RDONLY), os.open(f"{a}/f", os.O_RDWR)
-    os.write(writer, b"x" * PAGE)
+    equal(outcome(put, f"{a}/g", b"x"), "EDQUOT")  # The mount has no margin after this.
+    equal(outcome(os.write, writer, b"x" * PAGE), "EDQUOT")
     for _ in range(2):
         equal(outcome(os.fsync, reader), "EDQUOT")
 

@@ -75,14 +75,14 @@ with idle_timer_running(): until(lambda: there("f") == b"q" * 4096, "silence doe
 os.write(fd, b"r" * 4096); os.close(fd)
 assert there("f") == b"q" * 4096 + b"r" * 4096
 
-# ftruncate(0) on the handle is staged (sort -o, vim), ftruncate(n) is sent
+# ftruncate is sent at once
 def emptied():
     open(a + "/f", "wb").write(b"q" * 8192)
     fd = os.open(a + "/f", os.O_RDWR)
     os.ftruncate(fd, 0)
     return fd, len(there("f"))
 fd, seen = emptied()
-assert seen == 8192, "ftruncate(0) was sent"
+assert seen == 0, "ftruncate(0) was not sent"
 os.write(fd, b"short")
 assert there("f") == b"short"
 os.ftruncate(fd, 3); assert there("f") == b"sho"
