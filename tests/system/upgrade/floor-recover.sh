@@ -13,7 +13,9 @@ has_stepped_aside() { grep -q "gave this node up as lost" "$work/node$1.log"; }
 recover_survivor() {
     unpack "$top_srcdir/tests/data/cluster-$release.tar.xz"
     node_start 1 # It has the longest logs.
-    check "$release: the survivor is recovered" recover --lost "${node_addr[2]},${node_addr[3]}"
+    recover --lost "${node_addr[2]},${node_addr[3]}" >"$work/recovered"
+    check "$release: the survivor is recovered, and the groups without a copy are named" test $? = 1 -a \
+        "$(grep -cE '^Group (101 works|10[23] is down, and no copy can continue)' "$work/recovered")" = 3
     echo "recover ." >>"$evidence/in-flight"
     mount_start a timeout=60 || exit 1
 }

@@ -47,6 +47,17 @@ static void the_survey_does_not_wait_for_a_dead_member_of_working_groups(void **
     assert_true(w->now_us < 5 * SECOND_US);
 }
 
+static void the_survey_waits_for_the_view_of_a_controller_that_has_just_recovered(void **state)
+{
+    struct world *w = *state;
+    ARRAY_FOR_EACH(struct mock_node, node, w->nodes, MACHINES)
+        node->state.view = node->state.n_groups = 0;
+    contact(w, "abc");
+    while (w->now_us < 5 * SECOND_US)
+        tick(w);
+    assert_int_equal(w->run.phase, RECOVER_SURVEYING);
+}
+
 static void one_contact_chooses_the_cluster(void **state)
 {
     struct world *w = *state;
@@ -208,6 +219,7 @@ int main(void)
         TEST(a_new_cluster_that_replies_first_does_not_hide_the_lost_one),
         TEST(the_survey_waits_for_a_slow_contact_that_the_cluster_does_not_know),
         TEST(the_survey_does_not_wait_for_a_dead_member_of_working_groups),
+        TEST(the_survey_waits_for_the_view_of_a_controller_that_has_just_recovered),
         TEST(one_contact_chooses_the_cluster),
         TEST(one_copy_continues_and_none_is_deleted),
         TEST(no_copy_continues_until_the_others_have_stepped_aside),
