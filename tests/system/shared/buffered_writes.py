@@ -108,6 +108,11 @@ def credentials_with_a_limit_buffer_too(a: str, b: str) -> None:
     for directory in "top", "projects/deep":
         os.close(buffered(f"{work}/{os.path.basename(directory)}", f"{top_b}/{directory}"))
         equal(read(f"{top_b}/{directory}/f"), OLD + NEW)
+        fd = os.open(f"{work}/{os.path.basename(directory)}/f", os.O_WRONLY | os.O_TRUNC)
+        os.write(fd, NEW)
+        equal(read(f"{top_b}/{directory}/f"), OLD + NEW)
+        os.close(fd)
+        equal(read(f"{top_b}/{directory}/f"), NEW)
 
 
 @case

@@ -146,6 +146,8 @@ class Files:
         os.close(fd)
 
     def mmap(self) -> str:
+        if not os.fstat(self.fd).st_size:
+            return self.decode(b"")  # An empty file cannot be mapped.
         with mmap.mmap(self.fd, 0, mmap.MAP_PRIVATE, mmap.PROT_READ) as pages:
             return self.decode(pages[:])
 
