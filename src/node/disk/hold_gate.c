@@ -137,15 +137,18 @@ static void logged_forget(struct replica *r, uint64_t up_to_index)
     }
 }
 
-/* Returns the applied or logged hold of a file, or {0}. */
+/* Returns the applied or logged hold of a file, or {0}. If a logged entry gives the name to a file with another hold,
+ * the result has no client, so that both holders wait for that entry. */
 static struct hold_id hold_on(const struct replica *r, uint32_t shard, uint64_t ino, uint64_t name)
 {
-    const struct hold_id applied = holds_find(r, shard, ino);
-    if (applied.number)
-        return applied;
-    const struct logged_hold *l = logged_find(&r->hold_gate, (struct logged_key){shard, .ino = ino});
-    l = l ? l : logged_find(&r->hold_gate, (struct logged_key){shard, .name = name});
-    return l ? l->id : (struct hold_id){0};
+    const struct logged_hold *by_ino = logged_find(&r->hold_gate, (struct logged_key){shard, .ino = ino});
+    const struct logged_hold *by_name = logged_find(&r->hold_gate, (struct logged_key){shard, .name = name});
+    struct hold_id id = holds_find(r, shard, ino);
+    if (!id.number && (by_ino || by_name))
+        id = (by_ino ? by_ino : by_name)->id;
+    if (by_name && !hold_id_equal(id, by_name->id))
+        id.client = 0;
+    return id;
 }
 
 void hold_gate_logged(struct replica *r, const struct kv_request *q, uint64_t index)

@@ -186,6 +186,24 @@ static void held_file_at_participant(struct sim *s)
     end(s);
 }
 
+/* One holder renames its file over the file of another, whose own rename arrives between the logging and the applying
+ * of that replacement. */
+static void holders_rename_in_turn(struct sim *s)
+{
+    const uint64_t commit_us = 40000;
+    begin(s);
+    for (unsigned from = 0; from < s->n_machines; from++)
+        for (unsigned to = 0; to < s->n_machines; to++)
+            s->network.slow_us[from][to] = from == to ? 0 : commit_us / 2;
+    for (unsigned i = 0; i < 2; i++) {
+        const uint64_t pause_us = 400000 + i * commit_us * 3 / 2;
+        worker_begin(s, i, (struct plan){JOB_WRITE, i, .parts = 2, .rename_after = 1, .pause_us = pause_us});
+    }
+    worker_begin(s, READER, (struct plan){JOB_GET, 2, .repeats = true});
+    pass(s, 2000);
+    end(s);
+}
+
 /* ---- starvation ---- */
 
 /* Two writers take turns at path 0, and the third one writes at path 1, so the group always has a hold. */
@@ -255,5 +273,6 @@ const struct scenario scenarios_holds[] = {
     {"HO7", "Snapshots beside busy writers have whole values", 6, -1, SCRIPT(busy_writers_and_snapshots)},
     {"HO8", "Shards move between the values of busy writers", 9, -1, SCRIPT(busy_writers_and_moves), .nshards = 3},
     {"HO9", "A transaction waits for a held file in another shard", 6, -1, SCRIPT(held_file_at_participant)},
+    {"HO10", "A holder's rename takes no file that another client holds", 6, -1, SCRIPT(holders_rename_in_turn)},
     {0},
 };
