@@ -255,14 +255,21 @@ static enum rgkv_err read_session(struct node *n, struct replica *r, const struc
 
 /* ---- waiting ---- */
 
-/* True if a change before `end` waits for the file. A transaction could starve if new holds overtook it. */
+/* True if a change that goes before `place` waits for the file. Those are the earlier ones, and all that open no hold:
+ * they delay nobody for long, and would starve otherwise, because each retry comes last in line. */
 static bool is_awaited(const struct hold_gate *g, uint32_t shard, const struct hold_subject *s,
-                       const struct hold_wait *end)
+                       const struct hold_wait *place)
 {
-    for (const struct hold_wait *w = g->waits; w != end; w = w->next)
-        for (unsigned i = 0; w->shard == shard && i < w->n_subjects; i++)
-            if ((s->ino && s->ino == w->subjects[i].ino) || (s->name && s->name == w->subjects[i].name))
+    bool is_earlier = true;
+    for (const struct hold_wait *w = g->waits; w; w = w->next) {
+        is_earlier &= w != place;
+        for (unsigned i = 0; w != place && w->shard == shard && i < w->n_subjects; i++) {
+            const struct hold_subject *other = &w->subjects[i];
+            bool is_same = (s->ino && s->ino == other->ino) || (s->name && s->name == other->name);
+            if (is_same && (is_earlier || !w->subjects[0].own.number))
                 return true;
+        }
+    }
     return false;
 }
 

@@ -216,6 +216,13 @@ static void begin_busy_writers(struct sim *s)
     pass(s, 300);
 }
 
+static void check_longest(struct sim *s, unsigned number, uint64_t max_ms)
+{
+    if (worker(s, number)->longest_us > max_ms * 1000)
+        sim_fail(s, "a job of worker %u has taken %lu ms", number, worker(s, number)->longest_us / 1000);
+}
+
+/* A value takes about 200 ms. An open has two calls that may wait. */
 static void busy_writers_and_readers(struct sim *s)
 {
     static const unsigned users[] = {READER, CACHING_READER, FIRST_OTHER, FIRST_OTHER + 1};
@@ -225,9 +232,10 @@ static void busy_writers_and_readers(struct sim *s)
         worker_begin(s, users[i], (struct plan){jobs[i], .repeats = true});
     pass(s, 4000);
     end(s);
-    ARRAY_FOR_EACH(const struct worker, w, s->holds->workers, WORKERS)
-        if (w->longest_us > 1500000)
-            sim_fail(s, "a job of worker %td has taken %lu ms", w - s->holds->workers, w->longest_us / 1000);
+    for (unsigned i = 0; i < WRITERS; i++)
+        check_longest(s, i, 1500);
+    for (unsigned i = 0; i < ARRAY_LEN(users); i++)
+        check_longest(s, users[i], jobs[i] == JOB_OPEN ? 1000 : 600);
 }
 
 static void busy_writers_and_snapshots(struct sim *s)
