@@ -21,14 +21,18 @@ static void version_set(struct fetched_version *v, const struct kv_attr *a, stru
     buf_put(&v->head, head);
 }
 
+static struct replaced *table_of(struct mount *m)
+{
+    if (!m->shared->replaced)
+        m->shared->replaced = mem_zalloc(sizeof *m->shared->replaced);
+    return m->shared->replaced;
+}
+
 void replaced_missed(struct mount *m, const struct inode *n)
 {
     const struct inode *dir = inode_parent(n);
-    if (!dir)
-        return;
-    if (!m->shared->replaced)
-        m->shared->replaced = mem_zalloc(sizeof *m->shared->replaced);
-    m->shared->replaced->dirs[dir->id % SLOTS] = (struct replaced_dir){.id = dir->id, .missed_us = mount_now_us(m)};
+    if (dir)
+        table_of(m)->dirs[dir->id % SLOTS] = (struct replaced_dir){.id = dir->id, .missed_us = mount_now_us(m)};
 }
 
 bool replaced_expected(const struct mount *m, const struct inode *dir)
@@ -39,7 +43,7 @@ bool replaced_expected(const struct mount *m, const struct inode *dir)
 
 void replaced_remember(struct mount *m, struct retry *retry, const struct kv_attr *a, struct bytes head)
 {
-    struct replaced_file *f = &m->shared->replaced->files[a->ino % SLOTS];
+    struct replaced_file *f = &table_of(m)->files[a->ino % SLOTS];
     version_set(&f->version, a, head);
     f->fetched_us = mount_now_us(m);
     if (retry)

@@ -93,9 +93,17 @@ static struct attempt attempt_of(const struct call *c, const struct inode *n)
     return (struct attempt){RETRY_OTHER_VERSION, proc_user(call_thread(c), n->id)};
 }
 
+/* The second attempt may find another file under the name. */
+static struct attempt attempt_by_name(const struct call *c, const struct inode *n)
+{
+    const struct inode *dir = inode_parent(n);
+    return dir ? (struct attempt){RETRY_OTHER_VERSION, call_thread(c), dir->id, inode_name(n)} : attempt_of(c, n);
+}
+
 static bool may_be_retry(const struct call *c, const struct inode *n)
 {
-    return retry_of(attempt_of(c, n), mount_now_us(c->m));
+    const uint64_t now_us = mount_now_us(c->m);
+    return retry_of(attempt_of(c, n), now_us) || (!call_thread(c) && retry_of(attempt_by_name(c, n), now_us));
 }
 
 static bool is_unused_alias(const struct call *c)
@@ -104,6 +112,15 @@ static bool is_unused_alias(const struct call *c)
     for (h = c->node->handles; h && h->node_id != c->node_id; h = h->node_next)
         ;
     return !h && c->node_id != c->node->id;
+}
+
+void version_expect_retry(const struct call *c)
+{
+    if (!version_is_kept(c->m))
+        return;
+    retry_begin(attempt_of(c, c->node), mount_now_us(c->m));
+    if (!call_thread(c))
+        retry_begin(attempt_by_name(c, c->node), mount_now_us(c->m));
 }
 
 bool version_is_retry(const struct call *c)
@@ -180,7 +197,7 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
     if (ok)
         retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
     else
-        retry_begin(attempt_of(c, c->node), mount_now_us(c->m));
+        version_expect_retry(c);
     return ok;
 }
 

@@ -42,7 +42,8 @@ static inline const struct pin *version_of_pages(const struct read_version *v)
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a);
 /* True if the call may open or truncate the file through its node id. Otherwise the reply is ESTALE. */
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a);
-bool version_is_retry(const struct call *c); /* True if the call repeats one that version_fits() has refused. */
+void version_expect_retry(const struct call *c); /* The call fails with ESTALE. Its next attempt will fit. */
+bool version_is_retry(const struct call *c);     /* True if the call is such an attempt. */
 bool version_is_kept(const struct mount *m); /* False with `cache` or `reexport`, where each file has only one id. */
 /* Pins the version `a`, which begins with `head`, for a handle that was just opened to read. */
 void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head);

@@ -117,6 +117,18 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
         forget_handle(h);
 }
 
+/* Makes the kernel look the name up again, which it does only once. So the second attempt is prepared for both causes
+ * of ESTALE: it gets a node id of its own (version.h), and a version that outlasts the file (replaced.h). */
+static void open_again(struct call *call)
+{
+    const struct inode *n = call->node, *dir = inode_parent(n);
+    version_expect_retry(call);
+    if (dir)
+        retry_begin((struct attempt){RETRY_FILE_GONE, call_thread(call), dir->id, inode_name(n)},
+                    mount_now_us(call->m));
+    call_reply_errno(call, ESTALE);
+}
+
 static void open_judge(struct open_call *c, const struct kv_attr *a, struct bytes head)
 {
     if (race_refuses_access(&c->call, access_of_open(c->fi.flags)))
@@ -124,11 +136,11 @@ static void open_judge(struct open_call *c, const struct kv_attr *a, struct byte
     if (version_fits(&c->call, c->fi.flags, a))
         open_reply(c, a, head);
     else
-        call_reply_errno(&c->call, ESTALE); /* the kernel looks again, and is given another number */
+        open_again(&c->call);
 }
 
-/* ESTALE makes the kernel look the name up again, and create the file if that was asked. It does so only once, and
- * OPEN does not show O_CREAT. So a writer's second attempt opens the removed file, as if it had come just before. */
+/* After ESTALE the kernel creates the file if that was asked, but OPEN does not show O_CREAT. So a writer's second
+ * attempt opens the removed file, as if it had come just before. */
 static void open_gone(struct open_call *c)
 {
     struct call *call = &c->call;
@@ -145,9 +157,7 @@ static void open_gone(struct open_call *c)
         buf_release(&own.head);
         return;
     }
-    if (dir)
-        retry_begin((struct attempt){RETRY_FILE_GONE, call_thread(call), dir->id, inode_name(n)}, mount_now_us(call->m));
-    call_reply_errno(call, ESTALE);
+    open_again(call);
 }
 
 static void open_done(struct call *call, const struct client_effect *e)

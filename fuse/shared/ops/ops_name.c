@@ -176,6 +176,8 @@ static void lookup_fetched(struct call *call, const struct client_effect *e)
     struct handle *creator = retry && n && e->err == RGKV_NOT_FOUND ? handle_creating(n) : NULL;
     if (!e->err)
         replaced_remember(call->m, retry, &e->reply->attr, e->reply->data);
+    else if (retry && !creator && e->err == RGKV_NOT_FOUND) /* No OPEN follows that would end this retry. */
+        retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
     if (creator)
         commit_settle(creator, call, lookup_closed);
     else if (e->err == RGKV_IS_DIR || e->err == RGKV_DAMAGED)
