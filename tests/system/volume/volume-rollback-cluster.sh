@@ -6,7 +6,7 @@ rounds=1
 [ -z "${RGKVFS_FULL:-}" ] || rounds=6
 
 has_less_than() { [ "$(df --output=avail -m "$m" | tail -n 1)" -lt "$1" ]; }
-is_full() { ! head -c 100K /dev/zero >"$m/probe"; }
+is_full() { ! dd if=/dev/zero of="$m/probe" bs=100K count=1 oflag=sync status=none; } # A buffered write would wait.
 
 if part "full disks"; then
     # The copies share their bytes. So the estimate is far above the need, and the test writes little.

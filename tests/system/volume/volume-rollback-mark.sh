@@ -44,7 +44,8 @@ check "which ends the warning" wait_until 30 eval '! status_has web@good'
 on 1 sh -c 'for file in /mnt/kv/web/*; do echo bad >$file; done'
 interrupt web # The dead command stays the owner.
 dictate_free 12 "$(data_of 1)"
-check "the disk is full" wait_until 30 eval '! on 1 sh -c "head -c 100K /dev/zero >/mnt/kv/probe" 2>/dev/null'
+is_full() { ! on 1 dd if=/dev/zero of=/mnt/kv/probe bs=100K count=1 oflag=sync 2>/dev/null; }
+check "the disk is full" wait_until 30 is_full
 check "status names the command then, too" wait_until 30 status_has "rgkvfs volume rollback web@good"
 check "the dead owner ends, and files can be deleted" wait_until 30 on 1 sh -c 'rm /mnt/kv/web/1?'
 restore_free "$(data_of 1)"
