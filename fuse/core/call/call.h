@@ -75,8 +75,8 @@ struct call {
     bool ignores_handlers;         /* as on a disk, a signal that the caller is known to catch does not end it */
     bool fail_fast;                /* a call before it has just timed out (fail_fast.h); interrupt.c checks it */
     bool given_up;                 /* for that reason: EHOSTDOWN, or ETIMEDOUT if a change may be applied */
-    bool awaits_writes;            /* it has waited for accepted writes, which have no timeout of their own */
-    bool timed_out;                /* the mount's timeout has ended such a wait: ETIMEDOUT */
+    bool awaits_writes;            /* it has waited for buffered writes, whose commit may have no timeout */
+    bool timed_out;                /* the mount's timeout has ended that wait, so the call fails with ETIMEDOUT */
     uint64_t signalled_us;         /* since when a signal that asks to end is pending; 0: none is */
     struct call *prev, *next;      /* of all */
 };

@@ -3,7 +3,7 @@
 
 #include "fuse/core/call/call.h"
 
-#define TIMEOUT_GRACE_US 300000u /* A commit that has a timeout of its own ends first, and says more. */
+#define TIMEOUT_GRACE_US 300000u /* Lets a commit with its own timeout fail first, with a more exact error. */
 
 /* The group that holds the shard of the call's path. 0: no group does, the shard is moving, or the call has no key. */
 static uint64_t asked_group(const struct call *c)
@@ -66,7 +66,8 @@ void calls_end(struct mount *m, bool (*judge)(struct call *c), void (*end)(struc
     buf_release(&ids);
 }
 
-/* While the group answers, the writes may be waiting for the space of deleted data. */
+/* True if the call has waited for buffered writes for longer than the mount's timeout. It gets extra time while the
+ * group answers, because the writes may be waiting until the space of deleted data is reclaimed. */
 static bool is_overdue(struct call *c)
 {
     uint64_t timeout_us = c->m->options->timeout_us, waited_us = mount_now_us(c->m) - c->since_us;

@@ -1,4 +1,5 @@
-/* Calls that wait until something about a node holds, looked at again whenever writes, commits, holds or removals end. */
+/* Calls that wait for a condition on an inode. The condition is checked again whenever a write, a commit, a hold or a
+ * removal ends. */
 #ifndef RGKV_FUSE_PARK_H
 #define RGKV_FUSE_PARK_H
 

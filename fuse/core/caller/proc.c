@@ -144,7 +144,7 @@ static enum answer is_descriptor_of(const struct open_query *q, DIR *fds, const 
     return is;
 }
 
-/* `fd` may be unreadable although `fdinfo` is not. */
+/* Searches the process's descriptors for the file. It lists /proc/PID/fdinfo if /proc/PID/fd is not readable. */
 static enum answer search_descriptors(const void *arg, struct buf *out)
 {
     const struct open_query *q = arg;

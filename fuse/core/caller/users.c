@@ -1,8 +1,9 @@
 #include "fuse/core/caller/users.h"
 
+/* The numbers of descriptors that are searched in /proc. The event loop waits for each search. */
 #define SEARCHED_DESCRIPTORS 1024u
-#define SEARCHED_FOR_OLD_FILE 4096u /* A miss costs the old value early, but the loop waits for the search. */
-#define SEARCHED_FOR_NEW_FILE 128u /* Shells redirect to low descriptors, and each new empty file costs this search. */
+#define SEARCHED_FOR_OLD_FILE 4096u /* High, because a miss empties the stored file before the first write. */
+#define SEARCHED_FOR_NEW_FILE 128u /* Low, because each new empty file needs a search. Shells use low numbers. */
 
 void users_set_writer(struct users *u, int tid)
 {
@@ -62,9 +63,9 @@ static bool still_open_without_proc(struct users *u, bool written, uint64_t file
     return true;
 }
 
-/* The kernel reports no dup(2), and releases a file only after the reply to its last close. So only a search for
- * another descriptor shows that a close is not the last one. If the search misses it, the empty file is stored
- * under a hold, and readers still wait for the write. */
+/* The kernel does not report dup(2), and sends RELEASE only after the reply to the last close. Only a search of /proc
+ * for another descriptor can therefore show that a close is not the last one. If the search misses that descriptor, the
+ * empty file is stored under a hold, so readers still wait for the write. */
 bool users_still_open(struct users *u, struct users_file f, enum unstored what, int tid, struct task_status why,
                       uint64_t files)
 {

@@ -66,8 +66,8 @@ void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, en
     attr_seen(m, n, &r->attr);
 }
 
-/* Returns the handle whose changes a stat through the node id shows, or NULL. A hidden value shows only through its
- * writer's id, because the readers of the old value need the old size (version.h). */
+/* Returns the handle whose buffered changes a stat through `node_id` shows, or NULL. A hidden value is shown only
+ * through its writer's node id, because the readers of the old value need the old size (version.h). */
 static struct handle *writer_of(const struct inode *n, uint64_t node_id)
 {
     struct handle *newest = NULL;

@@ -13,8 +13,8 @@ void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a);
 enum attr_change { ATTR_REPLACED, ATTR_IN_PLACE, ATTR_APPENDED };
 void attr_changed(struct mount *m, struct inode *n, const struct kv_reply *r, enum attr_change how);
 bool attr_whole(const struct kv_attr *a);          /* not such a short answer */
-/* What a stat through `node_id` shows: the store's attributes `a` (NULL: the store has no such key), with what is
- * buffered here on top. False: there is no such file. */
+/* Computes what a stat through `node_id` shows: the stored attributes `a`, with this mount's buffered changes applied.
+ * `a` is NULL if the store has no such key. Returns false if the file does not exist. */
 bool attr_seen_by(const struct mount *m, struct inode *n, const struct kv_attr *a, uint64_t node_id, struct stat *ret_st);
 /* Of a file that is gone: as last seen, with no links. false: nothing is known of it. */
 bool attr_detached(const struct mount *m, const struct inode *n, struct stat *ret_st);

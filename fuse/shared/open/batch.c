@@ -5,7 +5,7 @@ void batch_undo(struct batch *b)
     if (b->unanswered && !write_buffer_empty(&b->buffer))
         write_buffer_undo(&b->buffer, &b->mark);
     b->unanswered = 0;
-    b->buffer.resized &= write_buffer_is_value(&b->buffer); /* A resize in place is never acknowledged early. */
+    b->buffer.resized &= write_buffer_is_value(&b->buffer); /* Drop a resize in place: its call waited, too. */
     if (write_buffer_empty(&b->buffer))
         b->since_us = 0;
 }

@@ -1,4 +1,4 @@
-/* The writes that one commit carries, and what they have been promised (P144). Pure.
+/* A batch is the set of writes that one commit sends. These functions decide what happens if it fails (P144). Pure.
  *
  * One rule covers new values and writes in place: a refusal goes to the calls that still wait, and data that write(2)
  * has accepted is retried until it is stored. A new value is not stored at all if one of its calls has failed. */
@@ -8,13 +8,14 @@
 #include "fuse/shared/open/deferred.h"
 #include "fuse/shared/open/write_buffer.h"
 
-/* A handle fills one batch while the one before may be in flight. */
+/* A handle fills one batch while the previous batch may be in flight. */
 struct batch {
     struct write_buffer buffer;
     struct multipart *upload; /* The pieces that were uploaded before the buffer, or NULL. */
     uint64_t since_us;        /* The time of the first change, or 0. */
     uint64_t stamp;           /* locker_stamp() at the first change. */
-    bool published;           /* Its new value is due as it is, for example after an unlock. It opens no hold. */
+    /* Its new value is to be stored even if unfinished, as after an unlock, and opens no hold. */
+    bool published;
     bool ends_hold;           /* The handle's hold ends once this batch is stored. */
     bool accepted;            /* It has data that write(2) has accepted within a margin. */
     struct deferred deferred; /* Not valid if the buffer is empty. */
@@ -26,9 +27,10 @@ struct batch {
 /* Removes the unanswered changes, so that only acknowledged ones remain. */
 void batch_undo(struct batch *b);
 
-/* True if nobody could get an error any more, so the commit may use the overdraft and the reserve. */
+/* True if no call is left that could report an error to the program. The commit may then use the overdraft and the
+ * reserve. */
 bool batch_may_overdraw(const struct batch *b);
-/* True if the commit outlasts the mount's timeout, which then ends only the calls that wait for it. */
+/* True if the commit ignores the mount's timeout. The timeout then ends only the calls that wait for the commit. */
 bool batch_outlasts_timeout(const struct batch *b);
 
 enum space_remedy {

@@ -26,7 +26,8 @@ static bool is_in_place(const struct handle *h)
     return (!h->commit.batch.buffer.whole && !h->commit.batch.upload) || handle_updates(h);
 }
 
-/* The writer is gone, so its late writes must not go into newer contents. A fresh value has a condition of its own. */
+/* True if the commit is *late*: it waits for space, and its file is closed. A late commit is conditional on the
+ * version, so that it cannot damage newer contents. A fresh value is excluded, because it is sent as Put-if-empty. */
 static bool is_late(const struct handle *h) { return h->commit.stall && h->released && !h->commit.batch.buffer.fresh; }
 
 static void commit_request(struct handle *h, struct kv_request *ret_q)
@@ -64,7 +65,7 @@ static void commit_request(struct handle *h, struct kv_request *ret_q)
 /* `r` is NULL if nothing had to be sent. */
 static void commit_succeeded(struct handle *h, const struct kv_reply *r)
 {
-    bool value_follows = write_buffer_is_value(&h->pending.buffer); /* Only its creation was sent. */
+    bool value_follows = write_buffer_is_value(&h->pending.buffer); /* Only the empty file was sent. */
     attr_changed(h->m, h->node, r, is_in_place(h) ? ATTR_IN_PLACE : ATTR_REPLACED);
     write_buffer_release(&h->commit.batch.buffer);
     if (h->commit.batch.upload)
@@ -101,7 +102,8 @@ void commit_note_loss(struct inode *n, enum rgkv_err err)
         n->write_loss = invites_retry ? RGKV_IO : err;
 }
 
-/* Returns the failed value to the pending batch. If that is not empty, only the value's creation has failed. */
+/* Records the failure of a new value, and moves the value back to the pending batch. If the value is still pending, the
+ * failed commit was only to create the empty file. */
 static void value_failed(struct handle *h, enum rgkv_err err)
 {
     if (handle_has_pending(h)) {
@@ -121,8 +123,9 @@ static void value_failed(struct handle *h, enum rgkv_err err)
     commit_discard_value(h);
 }
 
-/* Drops both batches, because a later attempt could overwrite what another writer has stored meanwhile. But a commit
- * that has timed out had no accepted writes, and those behind it stay. */
+/* Handles the failure of writes in place. It drops both batches, because a later attempt could overwrite what another
+ * writer has stored meanwhile. The exception is a commit without accepted writes that has timed out: nothing is lost
+ * then, so the pending writes are kept. */
 static void patch_failed(struct handle *h, enum rgkv_err err)
 {
     bool has_lost = !write_buffer_empty(&h->commit.batch.buffer);
@@ -317,7 +320,8 @@ static void commit_refused(struct handle *h, enum rgkv_err err, const char *why)
     }
 }
 
-/* The file's version has changed while late writes waited. They are still due if only its attributes have changed. */
+/* Handles the STAT after a late commit has found another version of the file. If only the attributes have changed, the
+ * commit is sent again. Otherwise its writes are dropped. */
 static void late_compared(struct call *c, const struct client_effect *e)
 {
     struct handle *h = ((struct commit_call *)c)->h;
@@ -330,7 +334,7 @@ static void late_compared(struct call *c, const struct client_effect *e)
     send_request(c, RGKV_OK, "");
 }
 
-/* Returns true if the reply makes the commit send another request first. */
+/* Sends a follow-up request if the reply requires one, and then returns true. */
 static bool goes_on(struct handle *h, const struct client_effect *e)
 {
     struct call *c = h->commit.call;
@@ -439,7 +443,7 @@ static void commit_send(struct handle *h)
     send_pieces(h);
 }
 
-/* True if the batch in flight is a new value to which its writer may still add. */
+/* True if the commit must open a hold, because it sends a new value that its writer may still extend. */
 static bool opens_hold(const struct handle *h)
 {
     const struct batch *b = &h->commit.batch;
@@ -447,7 +451,7 @@ static bool opens_hold(const struct handle *h)
            hold_suits(h->m, h->flags);
 }
 
-/* Sends commit.batch. The queued calls now wait for that. */
+/* Sends commit.batch, and makes the queued calls wait for this commit. */
 static void commit_launch(struct handle *h)
 {
     h->m->stats.commits++;
@@ -488,7 +492,7 @@ static bool needs_only_creation(const struct handle *h)
     return h->commit.queued && !w && h->dirty.created && handle_is_hidden(h) && h->pending.buffer.written;
 }
 
-/* writeback_unblock, the end of a hold, or wake_waiters starts a commit that may not start now. */
+/* True if a commit may start now. Otherwise writeback_unblock, the end of a hold, or wake_waiters starts it later. */
 static bool may_start(const struct handle *h) { return !dirty_is_blocked(h) && !h->commit.waking; }
 
 static void commit_start(struct handle *h)
@@ -518,7 +522,8 @@ static struct handle *resumable_sibling(const struct handle *h)
     return NULL;
 }
 
-/* Finishes an ending hold once the rest of its value is stored. A stall would outlast the hold at the nodes. */
+/* Sends the rest of the value for a hold in HOLD_ENDING, and finishes the hold once that rest is stored. It does not
+ * wait for a stalled commit, because the nodes would let the hold expire meanwhile. */
 static void advance_hold(struct handle *h)
 {
     bool is_sending = handle_committing(h) && h->commit.batch.ends_hold;
@@ -553,7 +558,8 @@ void commit_publish(struct handle *h)
     commit_end_hold(h);
 }
 
-/* True if the holder could not finish while the call waits for it: the call is its own, or has the kernel's lock. */
+/* True if the holder could not finish its value while the call waits for it: the call comes from the holder's thread,
+ * or the kernel has locked the file for the call. */
 static bool blocks_holder(const struct handle *h, const struct call *c)
 {
     const struct handle *holder = hold_of(h->node);
@@ -675,7 +681,7 @@ void commit_make_room(struct handle *h, struct call *c, call_then *then)
 {
     if (!write_buffer_is_value(&h->pending.buffer))
         commit_own(h, c, then);
-    else if (handle_committing(h)) /* It is the value's creation. */
+    else if (handle_committing(h)) /* The commit in flight only creates the empty file. */
         wait_begin(wait_add(h, c, then, true, WAIT_OWN));
     else
         commit_upload(h, true, c, then);

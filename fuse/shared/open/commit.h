@@ -3,13 +3,14 @@
  *     writes ──▶ pending ──commit_start──▶ in flight ──reply──▶ stored, or failed
  *
  * A handle has at most one commit in flight; writes that come meanwhile go into the next one. If a commit fails, the
- * changes whose calls still wait are undone, and those calls get the error. The acknowledged rest is one of these:
+ * changes whose calls still wait are undone, and those calls get the error. For the acknowledged writes:
  *
- *   - Accepted data is never dropped for lack of space or of time (batch.h). If even the overdraft or the reserve is
+ *   - Accepted data survives a lack of space and a timeout (batch.h). If even the overdraft or the reserve is
  *     used up, the commit *stalls*: it stays in flight until there is space.
  *   - After any other error a new value returns to `pending`, with `failed` set. The next write tries again, but close
  *     and the timer do not, because the value may lack a part. After a lost lock the value is discarded.
- *   - Writes in place are lost then, and each write, fsync and close of the file fails until its writers have closed it.
+ *   - After such an error, writes in place are lost. Each write, fsync and close of the file then fails until its
+ *     writers have closed it.
  *
  * The commit of a new value opens a hold (hold.h), unless the value was published or its descriptor is closed. */
 #ifndef RGKV_FUSE_COMMIT_H
@@ -31,7 +32,7 @@ struct commit {
     struct commit_wait *queued;  /* Calls that wait for the pending batch. */
     bool waking;                 /* Waiters are being woken; the next commit is delayed. */
     enum rgkv_err stall;         /* NO_SPACE or QUOTA while the commit in flight waits for space; else OK. */
-    struct stalled_file stalled; /* The file as it was when the stalled writer last had it open. */
+    struct stalled_file stalled; /* The file's version and size, which a late commit must still find. */
     enum rgkv_err failed;        /* The error of the pending new value. Writes in place never set it. */
     bool reported;               /* The writer has seen that error. */
     bool value_discarded;        /* A part of a new value is lost, so all further writes fail. */
@@ -46,21 +47,25 @@ void commit_own(struct handle *h, struct call *c, call_then *then);
 void commit_change(struct handle *h, struct call *c, call_then *then);
 /* Like commit_own, for a call through another handle or a path. A failure remains to be reported to the writer. */
 void commit_await(struct handle *h, struct call *c, call_then *then);
-/* Like commit_await, but a hidden value stays pending. Only its file is created. */
+/* Like commit_await, but a hidden value stays pending. If its file is new, the file is stored empty. */
 void commit_settle(struct handle *h, struct call *c, call_then *then);
-/* Like commit_settle, but a stall ends the wait for any call. For stat and listings, which rm(1) needs. */
+/* Like commit_settle, but does not wait for a stalled commit. For stat and listings, so that rm(1) can free space. */
 void commit_settle_briefly(struct handle *h, struct call *c, call_then *then);
 /* The write buffer is full: commits a Patch, or uploads a piece of a value. `then` may try again if it gets OK. */
 void commit_make_room(struct handle *h, struct call *c, call_then *then);
-/* Uploads the buffer of a new value as a piece, or waits for room to do so. `accepted`: no write waits for the piece. */
+/* Uploads the buffer of a new value as a piece, or waits until the upload can take another piece. `accepted` is true if
+ * no write(2) waits for the piece. */
 void commit_upload(struct handle *h, bool accepted, struct call *c, call_then *then);
 /* Starts to commit the pending batch, unless a commit is in flight or write-back is blocked. Nothing waits for it. */
 void commit_soon(struct handle *h);
-/* The same for a buffered creation. Its file is stored empty, unless a short write is due. No commit is in flight. */
+/* Like commit_soon, for a buffered creation. The file is stored empty, unless the batch has deferred changes
+ * (deferred.h). No commit may be in flight. */
 void commit_creation_soon(struct handle *h);
-/* Stores the rest of a held value, and then lets others in. A hidden value stays hidden. It may free a released `h`. */
+/* Stores the rest of a held value, and then ends the hold. A hidden value stays hidden. This may free a released
+ * `h`. */
 void commit_end_hold(struct handle *h);
-/* The same, and a hidden value becomes due as it is. Nothing starts its commit unless there is a hold. */
+/* Like commit_end_hold, but also publishes a hidden value, so that its next commit shows it even if it is unfinished.
+ * Without a hold, the caller must start that commit. */
 void commit_publish(struct handle *h);
 /* Cancels a stalled commit, which loses its writes. `then` is called a moment later. */
 void commit_give_up(struct handle *h, struct call *c, call_then *then);

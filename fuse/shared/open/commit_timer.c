@@ -6,7 +6,7 @@
 #define IDLE_CHECK_MS 200u /* Keep it unique: tests/tools/timers.c finds the timer by this period. */
 #define WAITS_CHECK_MS 50u
 #define PAUSE_US 1000000u
-#define CREATION_US 600000u /* With a check and the commit, a new file exists within a second. */
+#define CREATION_US 600000u /* Leaves time for the next check and the commit: a new file exists within a second. */
 
 bool commit_writer_pauses(const struct handle *h)
 {
@@ -14,14 +14,15 @@ bool commit_writer_pauses(const struct handle *h)
     return !h->direct.writes && !uploads && mount_now_us(h->m) - h->dirty.touched_us >= PAUSE_US;
 }
 
-/* An append that is in flight carries the creation itself. */
+/* True if a buffered creation is old enough to be stored. An append in flight creates the file by itself. */
 static bool creation_is_due(const struct handle *h, uint64_t now_us)
 {
     return h->dirty.created && now_us - h->pending.since_us >= CREATION_US &&
            !(dirty_only_creates(h) && h->direct.writes);
 }
 
-/* A file that was only emptied is left alone, because other machines would see `slow-command > f` as empty. */
+/* Commits the writes of a writer that pauses, or a creation that is due. A truncation without writes stays buffered,
+ * because other machines would otherwise see an empty file during `slow-command > f`. */
 static void check_writes(struct handle *h, uint64_t now_us)
 {
     if (handle_committing(h) || h->commit.failed || !handle_has_pending(h))

@@ -1,5 +1,5 @@
-/* What time does to open files: it stores the writes of a writer that pauses, makes new files exist, ends holds, and
- * times out the calls that wait for accepted data. */
+/* The timers of open files. They store the writes of a writer that pauses, store new files, end holds, and time out the
+ * calls that wait for accepted data. */
 #ifndef RGKV_FUSE_COMMIT_TIMER_H
 #define RGKV_FUSE_COMMIT_TIMER_H
 
@@ -9,7 +9,7 @@
 void commit_schedule(struct handle *h, const struct call *c);
 /* Starts the timers, if the handle has writes or a hold. */
 void commit_when_idle(struct handle *h);
-void commit_end_holds(struct mount *m); /* Before an upgrade, or the end of the mount. */
+void commit_end_holds(struct mount *m); /* Ends the open holds before an upgrade in place or an unmount. */
 /* True if the handle's writer has done nothing for a second. */
 bool commit_writer_pauses(const struct handle *h);
 

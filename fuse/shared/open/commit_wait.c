@@ -55,7 +55,7 @@ void wait_end_all(struct handle *h, bool in_flight, enum rgkv_err err, const cha
         wait_end(*list, err, why);
 }
 
-/* A woken call may change the list, so the search restarts after each. */
+/* Ends the matching waits. A woken call may change the list, so the search restarts after each match. */
 void wait_end_each(struct commit_wait **list, bool (*matches)(const struct commit_wait *w), enum rgkv_err err,
                    const char *why)
 {

@@ -4,7 +4,9 @@
 
 #include "fuse/core/call/call.h"
 
-enum wait_kind { WAIT_OWN, WAIT_CHANGE, WAIT_OTHER, WAIT_BRIEF }; /* In the order of the functions in commit.h. */
+/* The function in commit.h that began the wait: commit_own, commit_change, commit_await or commit_settle, and
+ * commit_settle_briefly. */
+enum wait_kind { WAIT_OWN, WAIT_CHANGE, WAIT_OTHER, WAIT_BRIEF };
 
 struct commit_wait {
     struct handle *h;

@@ -1,7 +1,7 @@
 /* The short writes and attributes that wait in a batch: under a hold (hold.h), or with -o commit=close. Pure.
  *
  * Before another program of this mount sees the file, or a lock passes to another mount, the batch is committed
- * (siblings.h). The times of a hidden value also wait here, but they do not make it due. */
+ * (siblings.h). Timestamps that are set on a hidden value also wait here, but do not cause such a commit. */
 #ifndef RGKV_FUSE_DEFERRED_H
 #define RGKV_FUSE_DEFERRED_H
 
@@ -17,7 +17,7 @@ struct deferred_attrs {
 };
 
 struct deferred {
-    bool any; /* The batch has a short write, or attributes that make it due. Then it also has written data. */
+    bool any; /* The batch has a short write or attributes that others must see. It then also has written data. */
     struct deferred_attrs attrs;
 };
 

@@ -5,7 +5,7 @@
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/margins.h"
 
-#define SHOWN_TIME_NS 1000000000 /* How old the time of a change may be when it is stored. */
+#define SHOWN_TIME_NS 1000000000 /* The most that a truncation's mtime may lag behind its commit. */
 
 static void set_listed(struct handle *h, bool listed)
 {
@@ -53,7 +53,8 @@ static uint64_t growth_of_write(const struct handle *h, uint64_t offset, size_t 
     return margin_growth(&h->pending.buffer, dirty_size(h, h->node->last.size), offset, len);
 }
 
-/* An upgrade may not have reached the format yet. The errors of new contents then come later, as in the last release. */
+/* True if the margin covers this write to a new value. Before FORMAT_HOLDS the nodes report no such margin, so every
+ * write fits, and a later call reports a lack of space. */
 static bool value_fits(const struct handle *h, uint64_t offset, size_t len)
 {
     const struct shared_mount *s = h->m->shared;
@@ -116,7 +117,7 @@ void dirty_create(struct handle *h)
 {
     stamp(h);
     h->dirty.created = true;
-    bool truncates = (h->flags & (O_TRUNC | O_APPEND)) == O_TRUNC; /* With O_APPEND it has acted, on no file. */
+    bool truncates = (h->flags & (O_TRUNC | O_APPEND)) == O_TRUNC; /* With O_APPEND, O_TRUNC acts only at the open. */
     h->dirty.replaces = truncates && !handle_is_rdwr(h);
     write_buffer_create(&h->pending.buffer, truncates);
     h->pending.buffer.truncated.known = truncates; /* There was no file. */
@@ -174,7 +175,7 @@ enum rgkv_err dirty_resize(struct handle *h, uint64_t length)
         return err;
     if (!length) {
         dirty_drop_upload(h);
-        b->buffer.truncated = (struct truncated_file){0}; /* It acts at once, on whatever the file holds. */
+        b->buffer.truncated = (struct truncated_file){0}; /* Empty the file unconditionally. */
         b->accepted = false;
     }
     b->mark = write_buffer_mark(&b->buffer);

@@ -12,7 +12,7 @@ struct dirty {
     uint32_t mode, uid, gid; /* The attributes of the file if a commit creates it. */
     bool created;            /* The creation is buffered: the store does not have the file yet. */
     bool empty;              /* The stored file is empty, so the first write may begin a whole value. */
-    bool replaces;           /* Only its O_TRUNC is stored, so its first write still replaces whatever is there. */
+    bool replaces;           /* Opened with O_TRUNC and not written yet: the first write replaces what is stored. */
     bool is_time_shown;      /* A stat has shown `mtime_ns`. */
     int64_t parent_ns;       /* The time that a buffered creation gives its directory. 0: that of its commit. */
     bool clear_suid;         /* A write has to clear setuid and setgid. */
@@ -41,7 +41,8 @@ void dirty_release(struct handle *h);
 /* True if the mount holds too many unsent bytes. A write then returns only when its own handle's bytes are sent, so no
  * writer waits for another file, whose shard may be down. */
 bool dirty_exceeds_budget(const struct handle *h);
-/* True if the margin allows this write to be acknowledged before the store has it. A write in place also needs memory. */
+/* True if the margin allows this write to be acknowledged before the store has it. A write in place must also fit the
+ * mount's memory budget. */
 bool dirty_may_buffer(const struct handle *h, uint64_t offset, size_t len);
 
 /* The size of the file once all is committed, if the stored value has `base` bytes. Unanswered changes in place do not
@@ -51,10 +52,11 @@ uint64_t dirty_size(const struct handle *h, uint64_t base);
 uint64_t dirty_allocated(const struct handle *h, uint64_t base);
 /* The mode of the file if a write of this call creates it. The write may clear setuid and setgid. */
 uint32_t dirty_mode(const struct handle *h, const struct call *c);
-/* The time of the pending change. A file that is only emptied or created may be stored long after its open, when make(1)
- * would miss the change. Its time therefore moves on, except between a stat and a commit that follows soon. */
+/* Returns the mtime that a stat shows for the pending change. A file that is only emptied or created may be stored long
+ * after its open, and make(1) would miss a change with so old a time. The mtime therefore advances, except between a
+ * stat and a commit that follows soon. */
 int64_t dirty_show_time(struct handle *h);
-void dirty_fix_time(struct handle *h); /* At the start of a commit. */
+void dirty_fix_time(struct handle *h); /* Chooses the final mtime at the start of a commit. */
 /* The buffer in flight, or else the pending one. */
 const struct write_buffer *dirty_oldest_buffer(const struct handle *h);
 /* True if a new value is being written and nothing is in flight. So at most one batch of a handle has attributes. */
@@ -62,7 +64,7 @@ bool dirty_takes_attrs(const struct handle *h);
 bool dirty_defers(const struct handle *h);                         /* The pending batch has deferred changes. */
 void dirty_apply_attrs(const struct handle *h, struct kv_attr *a); /* Adds those that are pending or in flight. */
 bool dirty_only_creates(const struct handle *h); /* Only the creation is buffered, which an Append does as well. */
-bool dirty_is_blocked(const struct handle *h);   /* Writes are pending and may not be sent yet (writeback.h), */
-bool dirty_awaits_hold(const struct handle *h);  /* for example a value while another handle holds the file. */
+bool dirty_is_blocked(const struct handle *h);   /* Writes are pending and may not be sent yet (writeback.h, hold.h). */
+bool dirty_awaits_hold(const struct handle *h);  /* A new value is pending while another handle holds the file. */
 
 #endif

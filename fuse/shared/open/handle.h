@@ -54,7 +54,7 @@ struct handle {
     struct batch pending;        /* The writes that are not sent yet (dirty.h). */
     struct dirty dirty;          /* The attributes that go with them. */
     struct commit commit;        /* The commit in flight, and the calls that wait for it. */
-    struct hold hold;            /* Its claim on the new value that it is writing. */
+    struct hold hold;            /* Makes others wait for the new value that it is writing. */
     struct margin margin;        /* The free space for buffered writes in place. */
     struct direct direct;        /* The writes that bypass the write buffer. */
     struct close_notice notice;  /* The report of its close to other mounts. */
@@ -91,9 +91,10 @@ static inline bool handle_is_dirty(const struct handle *h) { return handle_commi
 bool handle_updates(const struct handle *h);
 /* True if the handle's writes, pending or in flight, are a new value that others see only when it is complete. */
 bool handle_hides_value(const struct handle *h);
-/* True if such a value is pending, and nothing has made it due yet. */
+/* True if such a value is pending and need not be stored yet: it is not published or closed, and has no deferred
+ * changes. */
 bool handle_is_hidden(const struct handle *h);
-/* True if the caller is the very thread that wrote last, or that opened a file which is not written yet. */
+/* True if the calling thread wrote last through this handle or, before the first write, opened it. */
 bool handle_is_of_thread(const struct handle *h, const struct call *c);
 
 struct handle *handle_creating(const struct inode *n); /* It buffers the file's creation; or NULL. */

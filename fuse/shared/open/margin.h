@@ -1,6 +1,6 @@
 /* Decides whether a write may be acknowledged before its commit (kv/usage/margin.h). A recent reply must have reported
  * a margin for all writes of its kind that the mount has buffered. For a write in place that is a reply for the same
- * open file; for new contents, see margins.h. Pure. */
+ * open file; for new values, see margins.h. Pure. */
 #ifndef RGKV_FUSE_MARGIN_H
 #define RGKV_FUSE_MARGIN_H
 

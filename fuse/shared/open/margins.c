@@ -42,7 +42,7 @@ static bool is_older(const struct mount *m, const struct inode *n, uint64_t age_
     return mount_format(m) >= FORMAT_HOLDS && mount_now_us(m) - margins_get(m, n).reported_us >= age_us;
 }
 
-/* Half of a margin's life is left for the writes that follow the open. */
+/* An open probes when half of the margin's lifetime is over, so that the margin is still valid for its writes. */
 bool margins_open_probes(const struct mount *m, const struct inode *n)
 {
     return !inode_is_top(n) && scope_of(n)->type == KV_DIR && is_older(m, n, MARGIN_US / 2);

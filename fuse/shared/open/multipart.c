@@ -40,8 +40,8 @@ struct multipart {
     unsigned n;    /* Pieces in both lists. */
     unsigned refs; /* Requests in flight, and a running wake_waiters. */
     enum rgkv_err err;
-    enum rgkv_err refused; /* Accepted data has found no space, and waits for multipart_retry(). */
-    struct margin margin;  /* From the last piece. It includes the space of the value that this one replaces. */
+    enum rgkv_err refused; /* The store had no space for accepted data, which waits for multipart_retry(). */
+    struct margin margin;  /* From the reply to the last piece. It includes the space of the old value. */
     bool opens_accepted;   /* The first piece has accepted data. */
     char why[160];
     bool grew;           /* A piece was added since the last multipart_renew(). */
@@ -191,7 +191,8 @@ static void piece_failed(struct multipart *u, const struct piece *p, const struc
     u->doubtful_renewals += e->err == RGKV_UNKNOWN || e->err == RGKV_CANCELLED;
 }
 
-/* Returns accepted data to the queue. No piece in flight overlaps it, so their order does not matter. */
+/* Puts a refused piece with accepted data back into the queue. No piece in flight overlaps it, so the order of the
+ * pieces does not matter. */
 static void piece_refused(struct multipart *u, struct piece *p, const struct client_effect *e)
 {
     buf_put(&p->data, e->request->data);

@@ -5,8 +5,8 @@
  *     new ─▶ add, wait for room … ─▶ wait for all ─▶ request (the commit) ─▶ free
  *     at any step ─▶ abandon
  *
- * After an error nothing more is sent, and every wait ends with that error. That is final, unless the error is a lack of
- * space for *accepted* data, which write(2) has acknowledged. Such data also outlasts the mount's timeout. */
+ * After an error nothing more is sent, and every wait ends with that error. The error is final, unless it is a lack of
+ * space for *accepted* data, which write(2) has acknowledged. The mount's timeout does not apply to such data. */
 #ifndef RGKV_FUSE_MULTIPART_H
 #define RGKV_FUSE_MULTIPART_H
 
@@ -25,11 +25,11 @@ static_assert(2 * MULTIPART_RENEW_MS < UPLOAD_OVERDUE_US / 1000, "the nodes can 
 
 struct multipart;
 
-/* Opens an upload in the shard of the file. `accepted` describes its first piece. */
+/* Opens an upload in the shard of the file. `accepted` is true if the first piece has accepted data. */
 struct multipart *multipart_new(struct mount *m, struct inode *n, bool accepted);
 /* Takes the contents of the buffer, if there are any, as the next piece. */
 void multipart_add(struct multipart *u, struct write_buffer *pending, bool accepted);
-void multipart_retry(struct multipart *u); /* Sends again what has found no space, if anything. */
+void multipart_retry(struct multipart *u); /* Sends the pieces again that were refused for lack of space, if any. */
 /* Call this every MULTIPART_RENEW_MS. It sends an empty piece if none was added, so the upload is never idle. */
 void multipart_renew(struct multipart *u);
 bool multipart_has_room(const struct multipart *u);
@@ -38,7 +38,7 @@ bool multipart_is_stored(const struct multipart *u);       /* The store has ever
 struct margin multipart_margin(const struct multipart *u); /* {0} until a piece has had its reply. */
 uint64_t multipart_gaps(const struct multipart *u);        /* At least so many bytes of its size were never written. */
 uint64_t multipart_size(const struct multipart *u);        /* The size of the value so far. */
-enum rgkv_err multipart_failed(const struct multipart *u); /* Only a final error. */
+enum rgkv_err multipart_failed(const struct multipart *u); /* The final error, or OK. */
 const char *multipart_why(const struct multipart *u);      /* The message for the error of multipart_failed(). */
 /* Waits for room, or with `all` until every piece is acknowledged. `then` may be called at once. A signal ends the wait
  * with CANCELLED. */

@@ -43,7 +43,7 @@ struct handle *handle_to_await(const struct inode *n, const struct call *c)
     return h;
 }
 
-/* True for a value that another process is making. An fsync or a transaction leaves it alone. */
+/* True if the handle has a hidden value of another process. An fsync or a transaction does not store that value. */
 static bool is_private(const struct handle *h, const struct call *c)
 {
     return handle_is_hidden(h) && !h->dirty.created && !handle_used_by(h, call_user(c));

@@ -4,8 +4,8 @@
 
 #include "fuse/shared/open/handle.h"
 
-/* commit_settle for a handle of the node that has something on its way, has deferred changes, or has not created its file yet. Failures are the handles' own
- * business and not told. */
+/* Calls commit_settle for a handle of the inode that has a commit in flight, has deferred changes, or has not created
+ * its file yet. A failure remains to be reported to that handle's writer. */
 void handles_settle(struct inode *n, struct call *c, call_then *then);
 bool handles_unsettled(const struct inode *n);
 /* A handle with a multipart upload, or NULL. The upload belongs to the shard of the file's name, so it must be
@@ -29,7 +29,7 @@ struct handle *handle_to_await(const struct inode *n, const struct call *c);
 struct handle *handle_shared(const struct handle *self, const struct call *c);
 /* For an fsync: one that has something buffered, but for a value that another process makes. */
 struct handle *handle_unsynced(const struct inode *n, const struct call *c);
-/* For an open, and for a truncation by path: that, or one whose file is not in the store yet. */
+/* For an open, or a truncation by path: a handle whose writes the call must see, or whose file is not stored yet. */
 struct handle *handle_unpublished(const struct inode *n, const struct call *c);
 /* For a rename or a link: one that is unsettled, or has writes of the caller or of the file's creator. A program gives
  * a file its name to publish it, and may close it only later. */
@@ -44,7 +44,7 @@ struct handle *handle_unlisted(const struct mount *m, const struct inode *dir, c
 struct handle *handle_uncreated(const struct mount *m, const struct inode *dir, const struct call *c);
 /* A handle with writes from before the call: `locked`, or one of any file that the calling program has written. */
 struct handle *handle_of_holder(const struct handle *locked, const struct call *c);
-/* The handle whose pending Put may take along the mode, owner or times that the call sets, or NULL. */
+/* Returns the handle whose pending Put may include the mode, owner or times that the call sets, or NULL. */
 struct handle *handle_taking_attrs(const struct call *c);
 /* Programs regard its pending writes as done: they are in place or deferred, or only create the file, or their writer has closed or unlocked. */
 bool handle_is_visible(const struct handle *h);

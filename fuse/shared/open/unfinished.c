@@ -50,7 +50,8 @@ static bool writer_has_moved(const struct call *c, const struct inode *n)
     return !h || commit_writer_pauses(h);
 }
 
-/* Without versions, all descriptors share the kernel's pages and size, so a reader could not get the old value. */
+/* If the mount keeps no versions, all descriptors share the kernel's pages and size. A reader then cannot get the old
+ * value, so the new value is published. */
 void unfinished_publish_for_read(const struct call *c)
 {
     unfinished_publish_own(c);
@@ -81,9 +82,9 @@ static bool replaces(const struct handle *h)
     return handle_is_dirty(h) ? write_buffer_is_value(b) && !b->fresh : h->dirty.replaces;
 }
 
-/* True if the change may come before the replacement of `h`, which takes effect at its close. That holds for the first
- * contents of an empty file, and for an append beside a writer at work. An append to a log that was emptied and then
- * left alone must not go behind the old lines. */
+/* True if a change through `self` may be stored before the replacement that `h` is writing, which takes effect at its
+ * close. That is allowed for a new value, and for an append while `h` is in use. If `h` has only emptied a log and is
+ * idle, the truncation is stored first, so that the append does not land behind the old lines. */
 static bool may_precede(const struct handle *h, const struct handle *self, bool appends, const struct call *c)
 {
     if (appends)
@@ -108,7 +109,7 @@ bool unfinished_precedes_change(struct handle *self, bool appends, struct call *
             continue;
         bool publishes = !is_own_value && has_earlier_value(h, self, appends, c);
         if (publishes || (!is_own_value && !handle_is_dirty(h)))
-            h->dirty.replaces = false; /* Its later writes must not wipe this one. */
+            h->dirty.replaces = false; /* The later writes of `h` must not replace this change. */
         if (!publishes && !(h->dirty.growth.budget && handle_is_dirty(h)))
             continue;
         handle_ref(h);

@@ -61,7 +61,7 @@ static const struct handle *reader_through(const struct inode *n, uint64_t id)
     return h;
 }
 
-/* Returns an open file with a hidden value, through the node id `id`, or through any if that is 0. */
+/* Returns a handle with a hidden value that was opened through the node id `id`, or NULL. An `id` of 0 matches all. */
 static const struct handle *value_writer(const struct inode *n, uint64_t id)
 {
     const struct handle *h = n->dirty;
@@ -93,7 +93,7 @@ static struct attempt attempt_of(const struct call *c, const struct inode *n)
     return (struct attempt){RETRY_OTHER_VERSION, proc_user(call_thread(c), n->id)};
 }
 
-/* The second attempt may find another file under the name. */
+/* Identifies an attempt by its directory and name, because the second attempt may find another file under that name. */
 static struct attempt attempt_by_name(const struct call *c, const struct inode *n)
 {
     const struct inode *dir = inode_parent(n);

@@ -6,9 +6,9 @@
  *
  *   LOOKUP              returns the id of a hidden value's writer, so that stat(2) shows its progress. Otherwise it is
  *                       the first id through which no open file shows another value than the current one
- *   OPEN to read        fails with ESTALE if the id has a hidden value. It also fails if the value was replaced since the
- *                       lookup, and has another size or still has readers. The kernel looks the name up again, and gets
- *                       an alias for this thread alone
+ *   OPEN to read        fails with ESTALE if a hidden value is being written through the id. It also fails if the value
+ *                       was replaced since the lookup, and has another size or still has readers. The kernel looks the
+ *                       name up again, and gets an alias for this thread alone
  *   O_TRUNC, truncate   fail likewise if others read the file or write a value through this id, because the kernel drops
  *                       its pages. A truncation to another size than 0 is a change in place, so readers get that size
  *
@@ -42,9 +42,11 @@ static inline const struct pin *version_of_pages(const struct read_version *v)
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a);
 /* True if the call may open or truncate the file through its node id. Otherwise the reply is ESTALE. */
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a);
-void version_expect_retry(const struct call *c); /* The call fails with ESTALE. Its next attempt will fit. */
+/* Records that the call fails with ESTALE, so that version_fits accepts its next attempt. */
+void version_expect_retry(const struct call *c);
 bool version_is_retry(const struct call *c);     /* True if the call is such an attempt. */
-bool version_is_kept(const struct mount *m); /* False with `cache` or `reexport`, where each file has only one id. */
+/* True if open files keep their version. False with `cache=S` or `reexport`, where each file has only one node id. */
+bool version_is_kept(const struct mount *m);
 /* Pins the version `a`, which begins with `head`, for a handle that was just opened to read. */
 void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head);
 /* For fstat: if the file was replaced while it is read through this id, puts the old size and times into `st`. */

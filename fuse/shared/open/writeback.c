@@ -10,7 +10,8 @@ void writeback_block(struct mount *m, struct inode *n)
     n->writeback_blocks++;
 }
 
-/* Skips stalled commits, which bring no name back: a removal has first given up a stalled creation. */
+/* True if no commit below `top` is in flight. Stalled commits do not count: they cannot bring a removed name back,
+ * because a removal first cancels a stalled creation. */
 static bool is_drained(const struct call *waiter, const struct inode *top)
 {
     const struct mount *m = waiter->m;

@@ -119,7 +119,7 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (!c)
         return;
     c->is_getattr = true;
-    /* lseek to the end */
+    /* A GETATTR with a handle may come from lseek(2) with SEEK_END. */
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
     if (h && !h->fresh.buffered)
         pin_sought_end(&h->version.pin);

@@ -80,7 +80,8 @@ static void serve(struct call *call, enum rgkv_err err, const char *why)
         dirhandle_more(c->dir.d, &c->dir, serve);
 }
 
-/* A listing includes new files. A stat of the directory has already shown the times of their creations (attr.c). */
+/* Stores a new file so that a listing includes it. The directory gets the time of the file's open, because a stat of
+ * the directory may already have shown that time (attr.c). */
 static void store_for_listing(struct handle *h, struct call *call, call_then *then)
 {
     h->dirty.parent_ns = (int64_t)h->opened.wall_ns;

@@ -137,7 +137,7 @@ static void step(struct call *call, enum rgkv_err err, const char *why)
     } else if (other) {
         commit_settle(other, call, step);
     } else if (c->left_unsent && (!h->pending.buffer.fresh || h->hold.number)) {
-        call_reply_errno(call, 0); /* The value replaces all that is stored, or nobody else can have filled the file. */
+        call_reply_errno(call, 0); /* Nothing to punch: the value replaces the file, or the hold keeps others out. */
     } else if (!c->left_unsent && handle_is_dirty(h)) {
         commit_own(h, call, step);
     } else if (call->node->orphan) {

@@ -25,7 +25,7 @@ struct open_call {
     struct call call;              /* node: the file; of create: the directory */
     struct fuse_file_info fi;
     bool probed;                   /* it has asked for the margin */
-    uint64_t hold;                 /* of an exclusive creation, until its handle has it */
+    uint64_t hold;                 /* number of the hold that a stored creation opens, until its handle takes it */
     uint32_t mode, shard;          /* create */
     uint32_t asked_mode;           /* create: before the umask */
     char name[KEY_COMPONENT_BYTES_MAX + 1]; /* create */
@@ -87,7 +87,7 @@ static void open_emptied(struct call *call, enum rgkv_err err, const char *why)
         forget_handle(h);
 }
 
-/* O_TRUNC with O_APPEND begins a log, to which others may append, too. So it is stored before the open returns. */
+/* Empties the file before the open returns. O_TRUNC with O_APPEND begins a log, to which others may append, too. */
 static void open_empties(struct open_call *c, struct handle *h)
 {
     enum rgkv_err err = dirty_resize(h, 0);
@@ -117,8 +117,9 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
         forget_handle(h);
 }
 
-/* Makes the kernel look the name up again, which it does only once. So the second attempt is prepared for both causes
- * of ESTALE: it gets a node id of its own (version.h), and a version that outlasts the file (replaced.h). */
+/* Fails the open with ESTALE, so that the kernel looks the name up again. The kernel retries only once, so the second
+ * attempt is prepared for both causes of ESTALE: it gets its own node id (version.h), and a version that stays readable
+ * if the file is removed (replaced.h). */
 static void open_again(struct call *call)
 {
     const struct inode *n = call->node, *dir = inode_parent(n);
@@ -139,8 +140,9 @@ static void open_judge(struct open_call *c, const struct kv_attr *a, struct byte
         open_again(&c->call);
 }
 
-/* After ESTALE the kernel creates the file if that was asked, but OPEN does not show O_CREAT. So a writer's second
- * attempt opens the removed file, as if it had come just before. */
+/* Handles a file that was removed since its lookup. The first attempt normally fails with ESTALE: OPEN does not show
+ * O_CREAT, so only the kernel can decide to create the file. If the file is gone again, a second attempt without
+ * O_TRUNC opens the removed file, as if the open had come just before the removal. */
 static void open_gone(struct open_call *c)
 {
     struct call *call = &c->call;
@@ -219,8 +221,8 @@ static void open_send(struct call *call)
     }
 }
 
-/* Waits for unfinished values, and for the commit of a creation and of writes in place. The retry of an open has waited
- * for the writer's next step before. */
+/* Makes an open wait for unfinished values, and for the commit of a creation and of writes in place. A retry after
+ * ESTALE does not wait for the writer's next step, because the first attempt has done so. */
 static void open_begin(struct call *call, enum rgkv_err err, const char *why)
 {
     int flags = ((struct open_call *)call)->fi.flags;
@@ -317,7 +319,8 @@ static void create_release(struct call *call)
         net_client_hold_end(call->m->client, c->hold);
 }
 
-/* Only after O_EXCL may the first short write be buffered. Other programs have not asked for the creation's result. */
+/* Passes the margin and the hold of a stored creation to its new handle. The first short write may be buffered only
+ * after O_EXCL; other programs rely on that write to report errors. */
 static void create_holds(struct open_call *c, struct handle *h, const struct client_effect *e)
 {
     h->margin = (struct margin){e->reply->margin_bytes, mount_now_us(h->m)};
@@ -404,7 +407,8 @@ static void create_stored(struct open_call *c, const struct key *k)
 
 static void create_probed(struct call *call, const struct client_effect *e);
 
-/* A creation is buffered unless only the store can decide it: it is exclusive, inherits a list, or may not fit. */
+/* Begins a creation. It is buffered, unless only the store can decide it: the creation is exclusive, inherits a default
+ * ACL, or may not fit. */
 static void create_begin(struct open_call *c, const struct key *k)
 {
     struct call *call = &c->call;
@@ -565,7 +569,7 @@ static void exit_waits_too_long(struct call *c)
     call_cancel(c); /* the commit goes on */
 }
 
-/* The wait goes on while the cluster is only slow. */
+/* Extends the wait while the cluster answers and the commit does not wait for space. Otherwise ends the wait. */
 static void exit_waits(struct call *c)
 {
     struct exit_call *e = (struct exit_call *)c;
@@ -599,7 +603,8 @@ static void unseen_flushed(struct call *c, enum rgkv_err err, const char *why)
     flushed(c, err, why);
 }
 
-/* The mount cannot tell the close of a process that it does not see from its exit, so the wait has the same limit. */
+/* Handles the close of a process that /proc does not show. The mount cannot tell that close from an exit, so the wait
+ * has the same limit as an exit's. */
 static void flush_unseen(fuse_req_t req, struct handle *h, uint64_t closer)
 {
     struct exit_call *c = begin_flush(req, "flush", h, closer, sizeof *c);

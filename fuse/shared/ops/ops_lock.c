@@ -296,7 +296,7 @@ static void stored(struct call *c, enum rgkv_err err, const char *why)
 {
     struct handle *creator = handle_creating(c->node);
     if (!err && creator && !handle_committing(creator))
-        commit_creation_soon(creator); /* A hold would keep the other programs from opening their lock file. */
+        commit_creation_soon(creator); /* Opens no hold, which would delay other opens of the lock file. */
     if (err == RGKV_CANCELLED || (err && err != RGKV_STALE && needs_number(request_of(c))))
         call_reply_err(c, err, why);
     else if (!needs_number(request_of(c)))

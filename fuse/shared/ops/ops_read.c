@@ -270,7 +270,8 @@ static unsigned facts_of(struct read_call *c)
 
 static void read_begin(struct call *call, enum rgkv_err err, const char *why);
 
-/* A read of a page cannot wait for a writer, who may need that page. */
+/* True if the read waits for the writer of a hidden value. A read that fills a page of the kernel must not wait,
+ * because the writer may need that page. */
 static bool follows_writer(const struct read_call *c) { return c->choice == READ_NEWEST && !c->of_page; }
 
 static void read_settled(struct call *call, enum rgkv_err err, const char *why)

@@ -107,7 +107,7 @@ static void remove_begin(struct call *call, enum rgkv_err err, const char *why)
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);
     else if (h && h->commit.stall)
-        commit_give_up(h, call, remove_begin); /* The file has no space to be stored in, and is not wanted any more. */
+        commit_give_up(h, call, remove_begin); /* Drop the writes that wait for space: their file is being removed. */
     else if (h)
         commit_await(h, call, remove_begin);
     else if (n && c->op == KV_RMDIR && handle_created_below(call->m, n))
@@ -234,7 +234,8 @@ static void rename_send(struct call *call)
     struct kv_request q = {.op = c->flags & RENAME_EXCHANGE ? KV_EXCHANGE : KV_RENAME, .key = key_bytes_of(&from), .key2 = key_bytes_of(&to)};
     if (c->flags & RENAME_NOREPLACE)
         q.flags |= KV_CREATE_ONLY;
-    if (c->crosses && c->source && hold_of(c->source)) /* The kernel has locked the file, so its hold goes along. */
+    /* The kernel has locked the file, so the holder cannot finish. The hold moves with the file. */
+    if (c->crosses && c->source && hold_of(c->source))
         q.hold = hold_of(c->source)->hold.number;
     call_ask(call, &q, rename_done);
 }

@@ -222,7 +222,7 @@ static struct deferred_attrs deferred_of(const struct setattr_call *c, uint32_t 
                                    .mtime_ns = c->mtime_ns, .ctime_ns = mount_wall_ns()};
 }
 
-/* The times of a hidden value go with its Put, so that no touch(1) publishes a running copy. */
+/* Adds the call's timestamps to the Put of a hidden value, so that touch(1) does not publish an unfinished copy. */
 static void join_times(struct setattr_call *c, struct handle *h)
 {
     const struct deferred_attrs times = deferred_of(c, c->set & SET_TIMES);
@@ -257,7 +257,7 @@ static void set_after_buffers(struct call *call, enum rgkv_err err, const char *
         set_send(&c->call, RGKV_OK, "");
 }
 
-/* Returns the handle whose Put takes the attributes along, or NULL. */
+/* Returns the handle whose pending Put may include the attributes, or NULL. */
 static struct handle *deferring_handle(const struct setattr_call *c)
 {
     const struct call *call = &c->call;
@@ -303,7 +303,7 @@ static void resized(struct call *call, enum rgkv_err err, const char *why)
         refused_pages_zeroed(call->node, c->size, UINT64_MAX);
     if (!err && c->h)
         c->h->failed_direct.own_end = c->size;
-    if (c->h && handle_updates(c->h)) /* A database needs each write's own result, so no new value follows. */
+    if (c->h && handle_updates(c->h)) /* A database needs each write's result, so it goes on with writes in place. */
         c->h->dirty.empty = false;
     if (err)
         call_reply_err(call, err, why);

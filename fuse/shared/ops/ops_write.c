@@ -208,8 +208,8 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
 /* True if a short write may be buffered. That is not so in a visible new value of a program that uses locks, not even
  * with -o commit=close: that file may be the journal of a locked one, and a late refusal would prevent the rollback.
  *
- * While another descriptor holds the file, the write would have to wait for it. If both have the same node id, the
- * write would keep the kernel's lock meanwhile, which the holder needs to finish. */
+ * The write is always buffered while another descriptor with the same node id holds the file. It would otherwise wait
+ * for the hold with the kernel's inode lock taken, and the holder needs that lock to finish. */
 static bool defers_short_write(struct handle *h)
 {
     if (dirty_awaits_hold(h) && hold_of(h->node)->node_id == h->node_id)
@@ -231,7 +231,8 @@ static bool commits_at_once(const struct write_call *c, bool is_short)
            (is_short && !defers_short_write(h)) || is_behind_unanswered;
 }
 
-/* Ends a write that a new value lacks, so the value must not be stored. A signal is no such end: programs try again. */
+/* Fails a write to a new value. The value now lacks a part, so it is marked as failed and is not stored. A signal does
+ * not fail the value, because programs repeat an interrupted write. */
 static void value_write_failed(struct write_call *c, enum rgkv_err err, const char *why)
 {
     if (err != RGKV_CANCELLED || c->call.timed_out)
@@ -304,7 +305,8 @@ static void write_probed(struct call *call, const struct client_effect *e)
         write_begin(call, RGKV_OK, "");
 }
 
-/* Asks for the margin of a new value, which costs less than an upload. False: the mount has a recent one. */
+/* Sends a probe for the margin of a new value, which costs less than an upload. Returns false if no probe is sent,
+ * usually because the mount has a recent margin. */
 static bool write_probes(struct write_call *c)
 {
     struct key k;

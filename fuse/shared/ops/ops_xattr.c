@@ -315,7 +315,8 @@ static void set_carried(fuse_req_t req, fuse_ino_t ino, const struct carried *k,
         call_reply_errno(&c->call, 0);
 }
 
-/* cp -a sets each file's mode through a minimal list, which can go with a buffered Put like a chmod(2). True: it has. */
+/* Buffers a minimal access ACL with the pending Put, like a chmod(2), and returns true if it has done so. `cp -a` sets
+ * each file's mode with such an ACL. */
 static bool defers_as_mode(struct xattr_call *c)
 {
     struct call *call = &c->call;
