@@ -85,8 +85,8 @@ void quota_forget(struct quota *q);
 /* True if a count could give a new result, and the pause after the last one is over. */
 bool quota_stale(const struct quota *q, uint64_t now_us);
 uint64_t quota_used(const struct quota *q);
-/* True if the space that files and uploads leave allows the largest margin. Otherwise no margin may be granted, because
- * the shard does not know this limit and cannot scale the margin to it. */
+/* True if the quota's free space, with open uploads counted as used, allows the largest margin. Otherwise no margin may
+ * be granted, because the shard does not know this limit and cannot scale the margin to it. */
 bool quota_has_margin(const struct quota *q, uint64_t max);
 
 #endif

@@ -23,8 +23,8 @@ struct open_hold {
 struct hold_group {
     uint64_t gid;
     UT_hash_handle hh;
-    uint32_t shard;   /* Routes the notice. */
-    unsigned n_open;  /* The open holds that point to it. */
+    uint32_t shard;   /* A shard of the group, by which the notice is routed. */
+    unsigned n_open;  /* The number of open holds that were sent to the group. */
     uint64_t used_us; /* When a request with a hold was last sent to the group, or ended there. */
     uint64_t notice;  /* The id of the notice in flight. 0: none. */
     uint64_t leader;  /* A hash of the address that has answered last. 0: none has. */
@@ -83,7 +83,8 @@ void holds_free(struct client *c)
 
 /* ---- notices ---- */
 
-/* Appends the data of a notice. If too many holds are open, it stops below the first one that does not fit. */
+/* Appends the data of a notice. If too many holds are open, the notice covers only the numbers below the first open
+ * hold that does not fit. */
 static void notice_put(const struct client *c, struct buf *data)
 {
     const struct open_hold *h = c->open_holds; /* The table keeps the order of insertion, which is ascending. */
@@ -152,7 +153,7 @@ void holds_notice_ended(struct client *c, const struct request *r, enum rgkv_err
 {
     struct hold_group *g = r->tag;
     const uint64_t leader = r->answered && r->link ? hash64(bytes_str(r->link->addr)) : g->leader;
-    if (g->leader && leader != g->leader) /* After an election the followers count the holds' time from the start. */
+    if (g->leader && leader != g->leader) /* After an election the followers restart the holds' timers. */
         g->used_us = c->now_us;
     g->leader = leader;
     bool have_lapsed = r->asked_us > g->used_us + HOLD_LAPSE_US + FOLLOWER_LAG_US || MUTANT(hold_notice_once);
@@ -182,7 +183,7 @@ static void note_shard(struct client *c, struct open_hold *h, uint32_t shard)
     struct hold_group *g = hold_group_of(c, s->holder);
     g->shard = shard;
     g->used_us = c->now_us;
-    if (!h) /* The hold has ended before its request, so a repeated notice must end it. */
+    if (!h) /* The hold ended while its request was in flight. The repeated notices will end it at the group. */
         return;
     for (unsigned i = 0; i < h->n_groups; i++)
         if (h->groups[i] == g)

@@ -1,8 +1,9 @@
 /* A client's holds (P154).
  *
- * The caller puts a hold's number into `hold` of each PUT, PATCH and APPEND of the held file, including a PUT that
- * creates it, and of its own KV_RENAME of the file to another shard. It ends the hold when it has the replies. It has
- * at most one open hold for each file. The cluster's format must be at least FORMAT_HOLDS. */
+ * A hold makes other clients wait for a file's contents while this client writes a new value. The caller puts the
+ * hold's number into `hold` of each PUT, PATCH and APPEND of the file, including a PUT that creates the file, and of
+ * its own KV_RENAME of the file to another shard. The caller ends the hold after the replies to those requests, and may
+ * have at most one open hold for each file. The cluster's format must be at least FORMAT_HOLDS. */
 #ifndef RGKV_CLIENT_HOLDS_H
 #define RGKV_CLIENT_HOLDS_H
 

@@ -9,7 +9,7 @@
 
 struct hold_lookup {
     uint64_t ino;         /* The file that the request reaches. 0: none. */
-    uint64_t name, name2; /* Hashes of `key` and `key2` that do not depend on how the directory is spelled. */
+    uint64_t name, name2; /* Hashes of `key` and `key2`, the same for every path to their directory. */
     bool leaves_shard;    /* The request is a rename to another shard. */
 };
 

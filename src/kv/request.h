@@ -153,7 +153,7 @@ struct kv_request {
     bool reserves; /* PATCH: `span` counts as allocated (V11). Only a batch makes such a request; it is never sent. */
     /* For the buffered writes of a shared mount (usage/margin.h; FORMAT_MARGINS). */
     /* PUT, PATCH: the reply has `margin_bytes`. From FORMAT_HOLDS on, UPLOAD_WRITE and STAT may ask, too. Such a STAT
-     * reports the margin also with NOT_FOUND, and is OWNED in another mount's volume. */
+     * reports the margin also with NOT_FOUND, and fails with OWNED in another mount's volume. */
     bool asks_margin;
     /* PATCH: the program cannot get an error any more, so the overdraft and the reserve apply. From FORMAT_HOLDS on
      * also for PUT, UPLOAD_OPEN and UPLOAD_WRITE. */

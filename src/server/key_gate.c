@@ -168,8 +168,8 @@ static bool has_counter(const struct admission *p)
     return p->scope.dir && peek_has_counter(p->target.node, p->target.gid, p->scope.dir);
 }
 
-/* Prevents a margin for a key whose account is too full for the largest one. A probe must still learn of a volume, so
- * it gets a limit that leaves no space. */
+/* Withholds the margin from a key whose quota has too little free space for the largest margin. A probe must still
+ * detect another mount's volume, so it stays a probe, but gets a limit that leaves no space. */
 static void withhold_margin(const struct admission *p, struct kv_request *q)
 {
     if (!q->asks_margin || quotas_have_margin(p->gate->quotas, &p->target))

@@ -34,7 +34,7 @@ static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_
 #define NAMES_VERSION 0x00200000u   /* le64 version of a local read follows its token and batch. */
 #define OMITS_ZEROS 0x00100000u     /* A request has `omits_zeros`. The data of a reply is encoded as in zeros.h. */
 #define HAS_OPENED 0x00080000u      /* The three le64 numbers of `opened` follow that version. */
-#define HAS_HOLD 0x00040000u        /* le64 `hold` follows those. */
+#define HAS_HOLD 0x00040000u        /* le64 `hold` follows `opened`. */
 #define HAS_PARENT_TIME 0x00020000u /* le64 `parent_ns` ends the request's bulk. */
 void put_trailer(struct body_out *o, struct bytes trailer); /* nothing if it is empty */
 struct bytes take_trailer(struct body_in *in, bool announced, uint32_t bytes_max);

@@ -64,7 +64,8 @@ static uint64_t longest_election_us(const struct recover_census *c)
 
 static uint64_t down_us(const struct recover_census *c) { return DOWN_US + 2 * longest_election_us(c); }
 
-/* Returns the time after which the survey ends with this plan. Only a view tells of groups that have no copy left. */
+/* Returns the time after which the survey ends with this plan. It ends at once only with the controller's current view,
+ * because no machine reports a group that has no copy left. */
 static uint64_t survey_us(const struct recover_census *c, const struct recover_plan *p)
 {
     if (recover_plan_count(p, RECOVER_WORKS) == p->n && p->has_current_view && !recover_census_awaits_stranger(c))

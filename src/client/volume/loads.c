@@ -214,7 +214,8 @@ enum rgkv_err need_xattrs(struct volume *v, struct call *c, struct file *f)
     extras_touch(&v->memory, f);
     if (f->xattrs_listed && !name.len)
         return RGKV_OK;
-    if (file_is_removed(f) && !file_is_regular(f)) { /* They were unreadable, and the store has dropped them. */
+    /* The attributes could not be loaded before the removal, and the store has now dropped them. */
+    if (file_is_removed(f) && !file_is_regular(f)) {
         file_set_xattrs(&v->memory, f, BYTES_EMPTY, BYTES_EMPTY);
         return RGKV_OK;
     }

@@ -171,8 +171,9 @@ static void lose_name(struct volume *v, const struct call *c, struct file *f)
         file_add_chore(&v->memory, f);
 }
 
-/* Loads what the kernel may still read of a file after its removal, because the store keeps only regular files. A file
- * without extended attributes needs no request for them, and unreadable ones do not prevent the removal. */
+/* Loads a symlink's target and the extended attributes before a removal. The kernel may still read them afterwards, but
+ * the store keeps only removed regular files. A file without extended attributes needs no request for them, and
+ * unreadable attributes do not prevent the removal. */
 static enum rgkv_err need_remains(struct volume *v, struct call *c, struct file *f)
 {
     enum rgkv_err err = S_ISLNK(f->stat.mode) && file_is_used(f) ? need_target(v, c, f) : RGKV_OK;

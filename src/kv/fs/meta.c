@@ -80,8 +80,9 @@ static void name_report(struct op *o, uint64_t dir, struct bytes dentry)
         recorder_name(o->k->recorder, dir, name, op_find(o, dentry, &m) ? m.attr.ino : 0);
 }
 
-/* Returns the time of a directory in which the request changes a name. The owner of a volume has already reported the
- * times of its batch. A command that changes several names of one directory advances its time only once. */
+/* Returns the new mtime and ctime of a directory in which the request changes a name. A volume's batch keeps its own
+ * times, because the owner has already shown them to programs. A command that changes several names in one directory
+ * advances the time only once. */
 static int64_t parent_time_ns(const struct op *o, const struct kv_attr *dir, int64_t time_ns)
 {
     if (o->k->format < FORMAT_HOLDS || o->batched)

@@ -40,7 +40,7 @@ static enum rgkv_err judge(struct limit_check *c, const struct growth *g, uint64
     uint64_t used = amount_charge(now.amount) + (uint64_t)MAX(elsewhere, 0) + g->upload_excess;
     bool files_fit = used <= limit || (g->charge <= 0 && !g->upload_excess);
     bool may_overdraw = c->q->acknowledged && !MUTANT(acknowledged_refused);
-    if (!files_fit && may_overdraw) /* A piece passes if its commit would, but only that commit uses the overdraft. */
+    if (!files_fit && may_overdraw) /* Accept a piece if its commit would fit. Only the commit is charged. */
         files_fit = MIN(now.overdrawn + (uint64_t)g->charge + g->upload_excess, used - limit) <= OVERDRAFT_BYTES;
     if (!files_fit)
         return refusal(c);

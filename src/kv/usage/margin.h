@@ -1,17 +1,18 @@
-/* The margin and the overdraft let write(2) on a shared mount succeed before the store has the bytes (P144). That holds
- * for new contents and for writes in place alike.
+/* The margin and the overdraft let write(2) on a shared mount succeed before the store has the bytes (P144). They
+ * apply to new values and to writes in place alike.
  *
  * A reply reports a *margin*: the bytes that the mount's buffered writes may add. The margin is a share of the free
  * space, on the disks and below the limits, where open uploads count as used. These requests may ask for it:
  *
  *     PUT, PATCH     the margin of the file's top-level directory after the write
  *     UPLOAD_WRITE   the margin of this upload, which may also use the space of the file that it will replace
- *     STAT           a *probe* before the first write. A free name gets a margin with its NOT_FOUND. The probe is OWNED
- *                    where a write would be, and a read-only credential gets no margin.
+ *     STAT           a *probe* before the first write. An unused name gets a margin with its NOT_FOUND. The probe
+ *                    fails with OWNED where a write would, and a read-only credential gets no margin.
  *
  * A margin reserves nothing, so the space may be gone when those writes arrive. They are marked `acknowledged`, and may
- * then use the disks' reserve and exceed a limit by an *overdraft*. An acknowledged piece passes if its commit would,
- * and only the commit is charged. A refused piece changes nothing, so it can be sent again. */
+ * then use the disks' reserve and exceed a limit by an *overdraft*. An acknowledged piece of an upload is accepted if
+ * the upload's commit would be, and only that commit is charged. A refused piece changes nothing, so it can be sent
+ * again. */
 #ifndef RGKV_KV_USAGE_MARGIN_H
 #define RGKV_KV_USAGE_MARGIN_H
 

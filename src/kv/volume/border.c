@@ -67,7 +67,7 @@ static bool leaves_files_alone(const struct op *o)
 {
     const struct kv_request *q = o->q;
     if (kv_op_reads(q->op))
-        return !q->asks_margin; /* A probe gets the answer of the write that it prepares (usage/margin.h). */
+        return !q->asks_margin; /* A probe fails where the write would fail (usage/margin.h). */
     return kv_op_is_pin(q->op) || kv_op_is_watch(q->op) || kv_op_is_volume(q->op) || q->op == KV_NUMBERS ||
            q->op == KV_UPLOAD_DROP || is_setting(o) || can_never_apply(q);
 }

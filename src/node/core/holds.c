@@ -7,7 +7,7 @@
 #include "kv/hold.h"
 #include "node/internal.h"
 
-#define PAUSED_US_MAX HOLD_LAPSE_US /* A hold that has been paused so long in total is not paused again. */
+#define PAUSED_US_MAX HOLD_LAPSE_US /* A hold whose pauses add up to this time is not paused again. */
 
 struct hold_key {
     uint64_t shard, ino;
@@ -70,7 +70,8 @@ static struct hold *hold_add(struct replica *r, struct hold_key key, struct hold
     return h;
 }
 
-/* Removes a hold, and wakes the requests that wait. A turn serves the reads before it logs or applies any change. */
+/* Removes a hold, and wakes the waiting requests. The reads come first, because a turn serves its reads before it logs
+ * or applies any change. */
 static void hold_end(struct replica *r, struct hold *h)
 {
     struct holds *all = &r->holds;
@@ -172,7 +173,7 @@ void holds_heard_from(struct node *n, struct replica *r, uint64_t member)
     raft_status(r->raft, &s);
     if (s.leader != member)
         return;
-    /* A follower cannot tell how long its new leader pauses the holds, so it counts their time from the start. */
+    /* A follower cannot tell how long a new leader pauses the holds, so it restarts their timers in a new term. */
     for (struct hold *h = all->files; h && s.term != all->term; h = h->hh.next) {
         timer_set(&all->lapses, &h->lapse, n->now_us + HOLD_LAPSE_US);
         h->logged_us = kv_time_us(r->kv);
@@ -242,7 +243,7 @@ void holds_applied(struct node *n, struct replica *r, const struct kv_command *c
     if (!h || !hold_id_equal(h->id, id)) {
         if (result->duplicate)
             return;
-        if (h) /* It has ended at the leader that logged this entry. */
+        if (h) /* The earlier hold has already ended at the leader that logged this entry. */
             hold_end(r, h);
         h = hold_add(r, (struct hold_key){q->shard, ino}, id);
         h->version = arrives ? 0 : result->reply.attr.version;

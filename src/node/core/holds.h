@@ -1,6 +1,6 @@
 /* The holds that a replica has applied (P154). serve.c delays the reads for them, and hold_gate.h the changes.
  *
- * A hold lasts HOLD_LAPSE_US, but only the time counts in which its writer could have finished the value:
+ * A hold lapses after HOLD_LAPSE_US, not counting the time in which its writer could not have finished the value:
  *
  *   - A follower lets holds lapse only when it hears from its leader, so they survive an election of any length.
  *   - The leader pauses a hold while the writer's reply is held back (holdback.h), and after an election.
@@ -12,10 +12,11 @@
 #include "base/timers.h"
 #include "node/node.h"
 
-/* A request that has waited so long is refused with MOVING, because clients suspect a node that is silent for twice as
- * long. */
+/* A request that has waited this long for a hold is refused with MOVING, and its client repeats it. It must not wait
+ * longer, because a client suspects a node that has not answered for twice this time. */
 #define HOLD_WAIT_US 100000u
-#define HOLD_GRACE_US 1000000u /* A new leader keeps each hold at least so long, for its writer to find that leader. */
+/* A new leader keeps each hold at least this long, so that the writer has time to find that leader. */
+#define HOLD_GRACE_US 1000000u
 
 struct replica;
 
@@ -34,7 +35,8 @@ struct holds {
     struct timers lapses; /* Of the holds that are not paused. */
     unsigned *n_in_shard; /* NULL until the first hold. */
     uint64_t n_ended;
-    uint64_t term, led_us; /* The last time at which the group is known to have had a leader, and its term. */
+    /* `led_us` is the last time at which the group is known to have had a leader, and `term` is that leader's term. */
+    uint64_t term, led_us;
 };
 
 struct hold_id holds_find(const struct replica *r, uint32_t shard, uint64_t ino);
@@ -50,7 +52,8 @@ struct hold_id holds_opened_by(const struct kv_request *q);
 void holds_applied(struct node *n, struct replica *r, const struct kv_command *c, const struct kv_result *result);
 /* Ends the holds that a KV_HOLD_NOTICE names. False: the notice must wait until holds_are_known(). */
 bool holds_serve_notice(struct replica *r, const struct kv_request *notice, struct kv_reply *ret_reply);
-void holds_heard_from(struct node *n, struct replica *r, uint64_t member); /* Raft has taken a message. */
+/* Called after raft has processed a message from `member`. */
+void holds_heard_from(struct node *n, struct replica *r, uint64_t member);
 
 void holds_elected(struct node *n, struct replica *r);
 void holds_tick(struct node *n, struct replica *r); /* Also called when recalls have ended. */

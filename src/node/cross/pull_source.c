@@ -6,7 +6,7 @@
 #include "node/internal.h"
 
 #define HOLD_US 200000u            /* The first request of a copy waits this long for a view or an entry. */
-#define FREEZE_CLOSURE_US 3000000u /* New holds begin again if the move stops asking for the freeze. */
+#define FREEZE_CLOSURE_US 3000000u /* New holds are allowed again this long after the last request for a freeze. */
 #define STREAM_IDLE_US 5000000u    /* A stream without requests is forgotten after this time. */
 #define STREAM_TURN_BYTES                                                                                              \
     (4ull * TURN_BYTES_MAX) /* Streams add no piece to a turn that has so many bytes of replies. */
@@ -87,7 +87,7 @@ static struct pull_read read_of(struct node *n, const struct replica *r, const s
     return (struct pull_read){.kv = r->kv, .pull = q, .is_known = move_is_known(n, r, &q), .rows = &n->scratch};
 }
 
-/* Lets the shard's holds end, and then its read leases. True: KV_FREEZE may be the next entry. */
+/* Waits for the end of the shard's holds, and then of its read leases. Returns true if KV_FREEZE may be logged now. */
 static bool prepare_freeze(struct node *n, struct replica *r, uint32_t shard)
 {
     hold_gate_close(n, r, shard, FREEZE_CLOSURE_US);

@@ -29,7 +29,7 @@ struct logged_hold {
     struct logged_key key;
     UT_hash_handle hh;
     struct hold_id id; /* `client` is 0 if entries with different holds are in flight. */
-    uint64_t index;    /* The last of its entries. */
+    uint64_t index;    /* The last log entry that carries the hold. */
 };
 
 struct hold_wait {
@@ -208,7 +208,8 @@ static void add_written(struct hold_gate *g, const struct kv_request *q, struct 
         subject_add(g, (struct hold_subject){.ino = q->clone.ino, .use = USE_READS});
 }
 
-/* A new name leads to the file only when its entry is applied, so until then the name itself is held. */
+/* Adds the file of a rename or a link to `subjects`. The new name leads to the file only once the entry is applied, so
+ * until then the name itself is held. */
 static void add_named(struct replica *r, const struct kv_request *q, struct hold_lookup l)
 {
     struct hold_gate *g = &r->hold_gate;
@@ -255,8 +256,9 @@ static enum rgkv_err read_session(struct node *n, struct replica *r, const struc
 
 /* ---- waiting ---- */
 
-/* True if a change that goes before `place` waits for the file. Those are the earlier ones, and all that open no hold:
- * they delay nobody for long, and would starve otherwise, because each retry comes last in line. */
+/* True if a change with priority over `place` waits for the same file. Earlier changes have priority, and so do all
+ * changes that open no hold. The latter delay nobody for long, and would otherwise starve, because each retry joins the
+ * end of the queue. */
 static bool is_awaited(const struct hold_gate *g, uint32_t shard, const struct hold_subject *s,
                        const struct hold_wait *place)
 {
@@ -339,7 +341,7 @@ enum hold_verdict hold_gate_check(struct node *n, struct replica *r, const struc
         waits = must_wait(n, r, q->shard, &g->subjects[i], *wait);
     if (!waits)
         return HOLD_PASSES;
-    /* The holder may be waiting for the reply to a retry, which changes nothing. */
+    /* Let a retry pass: it changes nothing, and the holder may be waiting for its reply. */
     if (prefetch_read(n, r, read_session, q, prefetch, NULL) == RGKV_PENDING)
         return HOLD_PREFETCHES;
     return g->is_retry ? HOLD_PASSES : wait_in_line(r, q->shard, wait);

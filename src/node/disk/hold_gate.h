@@ -10,8 +10,8 @@
 #include "kv/hold.h"
 #include "node/disk/prefetch.h"
 
-/* After a gate has been closed so long, the remaining holds are ignored. Only a client that hands a hold on, from entry
- * to entry or from shard to shard, can keep one for that long. */
+/* After the gate has been closed this long, the remaining holds are ignored. A hold lasts that long only if its client
+ * always has another entry with the hold in flight, or keeps moving the file between shards. */
 #define HOLD_CLOSED_US_MAX (3 * HOLD_LAPSE_US)
 
 struct hold_closure {
@@ -31,7 +31,7 @@ struct hold_gate {
     uint64_t n_wakes;
     struct hold_subject *subjects; /* The files of the change that was checked last. */
     unsigned n_subjects, cap_subjects;
-    bool is_retry; /* That change has a recorded result. */
+    bool is_retry; /* That change is a retry, whose result its session has recorded. */
 };
 
 enum hold_verdict { HOLD_PASSES, HOLD_WAITS, HOLD_PREFETCHES };
@@ -42,9 +42,10 @@ enum hold_verdict hold_gate_check(struct node *n, struct replica *r, const struc
 void hold_gate_leave(struct replica *r, struct hold_wait **wait); /* Gives up that place, if there is one. */
 /* Records that the change which has just passed has become the entry `index`. */
 void hold_gate_logged(struct replica *r, const struct kv_request *q, uint64_t index);
-void hold_gate_applied(struct node *n, struct replica *r, const struct kv_command *c); /* Before `applied` moves on. */
+/* Called for each command, before `r->applied` advances. */
+void hold_gate_applied(struct node *n, struct replica *r, const struct kv_command *c);
 
-/* In these three, the shard may be EVERY_SHARD. The gate opens by itself after `for_us`. */
+/* In these three functions, the shard may be EVERY_SHARD. A closed gate opens by itself after `for_us`. */
 void hold_gate_close(const struct node *n, struct replica *r, uint32_t shard, uint64_t for_us);
 void hold_gate_open(const struct node *n, struct replica *r, uint32_t shard, uint64_t after_us);
 /* True if no hold is left, so that a barrier or a freeze may be the next entry. */

@@ -8,7 +8,7 @@
 
 #define DRAIN_US_MAX 3000000u /* Commits go on if neither the barrier nor a CANCEL comes. */
 #define CLEARING_US 1000000u  /* The barrier stops waiting for holds if the controller stops repeating its request. */
-#define RETRY_US 200000u      /* After a CANCEL no hold begins for so long, in which the next attempt comes. */
+#define RETRY_US 200000u      /* After a CANCEL, new holds stay blocked this long, until the next attempt arrives. */
 #define DROPS_AT_ONCE_MAX 32u
 
 static void reply(struct node *n, uint64_t conn, uint64_t request_id, const struct msg_fs_snapshot_reply *a)

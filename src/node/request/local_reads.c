@@ -102,7 +102,8 @@ static bool serve(struct node *n, struct replica *r, struct local_read *l)
         return false;
     if (!err && !m.kv_reply.err && !shows_named_version(&l->request, &m.kv_reply))
         err = RGKV_STALE;
-    /* A follower cannot tell whether a hold has ended. The client repeats the read as an ordinary one, which waits. */
+    /* The leader refuses a read of a held file, and the client repeats it as an ordinary read, which waits. A follower
+     * serves the read, because it cannot tell whether the hold has ended. */
     if (!err && holds_are_known(r) && holds_delay_read(r, &l->request, &m.kv_reply).number)
         err = RGKV_BUSY;
     if (err)

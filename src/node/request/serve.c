@@ -67,7 +67,8 @@ static enum rgkv_err begin_cache_renewal(struct node *n, struct replica *r, uint
     return RGKV_OK;
 }
 
-/* A notice reveals nothing, so it needs no round. It waits for one only while the leader is new or has no quorum. */
+/* Serves a notice that ends holds. Its reply contains no data, so it needs no read round. The notice waits for a round
+ * only while the leader is new or has no quorum. */
 static enum rgkv_err begin_hold_notice(struct node *n, struct replica *r, uint64_t conn, const struct msg *m)
 {
     struct kv_reply reply;
@@ -264,7 +265,8 @@ static bool await_hold(struct node *n, struct replica *r, struct queued_read *w)
     return false;
 }
 
-/* A read whose hold has ended ignores the turn's limit, because the next writer's hold may begin in the next turn. */
+/* True if the read must wait for a later turn. A read that has waited for a hold ignores the turn's limit, because the
+ * next writer's hold may begin in the next turn. */
 static bool lacks_turn(const struct node *n, struct replica *r, const struct queued_read *w)
 {
     return w->hold.number ? out_is_full(&n->out, w->wait.pending.conn) : reads_must_wait(n, r, &w->wait);
