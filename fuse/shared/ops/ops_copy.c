@@ -1,6 +1,7 @@
 #include "fuse/core/call/park.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/open/attr.h"
+#include "fuse/shared/open/commit_timer.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/ops/ops.h"
 
@@ -8,7 +9,8 @@
  * range, and any refusal of the store, gives EOPNOTSUPP. The kernel then copies through read and write.
  *
  * One call copies less than 4 GiB, so a larger file takes several. Each replaces the copy by a longer prefix of the
- * source, if neither has changed since the call before. */
+ * source, if neither has changed since the call before. The first call opens a hold (P154), because more may follow, as
+ * in `cat a b > c`. */
 
 #define CLONE_BYTES_MIN VALUE_CHUNK_BYTES /* a smaller file is copied as fast as it is cloned */
 #define PREFIX_BYTES_MIN (1u << 30)       /* a shorter prefix would keep too many rows of its source */
@@ -81,12 +83,16 @@ static void copied(struct call *call, const struct client_effect *e)
     struct copy_call *c = (struct copy_call *)call;
     struct mount *m = call->m;
     call->bypasses_buffer = false;
+    if (e->err && !c->to->hold.ends_us) /* The hold covers nothing. */
+        commit_end_hold(c->to);
     if (is_refused(e->err)) {
         call_reply_errno(call, EOPNOTSUPP);
     } else if (e->err) {
         call_reply_err(call, e->err, e->why);
     } else {
         commit_cloned(c->to);
+        hold_replied(c->to, false);
+        commit_when_idle(c->to);
         close_notice_stored(&c->to->notice, call, c->to->node, e->reply);
         attr_changed(m, c->to->node, e->reply, ATTR_REPLACED);
         c->to->cloned = c->result;
@@ -98,7 +104,9 @@ static void copied(struct call *call, const struct client_effect *e)
 
 static void copy_send(struct copy_call *c, const struct clone_source *from)
 {
-    const struct handle *to = c->to;
+    struct handle *to = c->to;
+    if (!c->offset && !to->node->has_hold && hold_suits(to->m, to->flags))
+        hold_begin(to, net_client_hold_begin(to->m->client));
     struct kv_request q = {.op = KV_PUT,
                            .key2 = key_bytes_of(&from->key),
                            .clone = from->clone,

@@ -62,6 +62,20 @@ def a_new_file_is_held_too(here: str, there: str) -> None:
     equal(between_two_lines(here, read, there), WHOLE)
 
 
+@file_case
+def a_value_that_begins_with_a_shared_copy_is_held(here: str, there: str) -> None:
+    """That is how `cat a b > c` writes."""
+    put(f"{here}.first", BLOCK)
+    put(here, OLD)
+    with within_a_second(), open(f"{here}.first", "rb") as first:
+        fd = redirect(here)
+        equal(os.copy_file_range(first.fileno(), fd, 1 << 30), len(BLOCK))
+        call = Call(read, there)
+        os.write(fd, REST)
+        os.close(fd)
+    equal(call.result(), BLOCK + REST)
+
+
 @file_cases(thread=read, process=cat)
 def a_local_reader_sees_the_whole_value(here: str, there: str, reader: Callable[[str], bytes]) -> None:
     put(here, OLD)
