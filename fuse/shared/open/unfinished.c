@@ -50,13 +50,14 @@ static bool writer_has_moved(const struct call *c, const struct inode *n)
     return !h || commit_writer_pauses(h);
 }
 
-/* If the mount keeps no versions, all descriptors share the kernel's pages and size. A reader then cannot get the old
- * value, so the new value is published. */
-void unfinished_publish_for_read(const struct call *c)
+/* A reader that shares the kernel's pages and size with the writer cannot get the old value. */
+void unfinished_publish_for_read(const struct call *c, uint64_t pages_id)
 {
     unfinished_publish_own(c);
-    for (struct handle *h = version_is_kept(c->m) ? NULL : c->node->dirty; h; h = h->dirty.node_next)
-        h->pending.published |= hides_contents(h) && h->pending.buffer.written;
+    for (struct handle *h = c->node->dirty; h; h = h->dirty.node_next) {
+        bool shares_pages = !version_is_kept(c->m) || h->node_id == pages_id;
+        h->pending.published |= shares_pages && hides_contents(h) && h->pending.buffer.written;
+    }
 }
 
 bool unfinished_awaits_writer(struct call *c, call_then *again)

@@ -12,9 +12,9 @@
 
 /* Publishes the values that the calling thread is writing to the call's file. */
 void unfinished_publish_own(const struct call *c);
-/* Like unfinished_publish_own, for a reader. If the mount keeps no versions (version.h), it publishes the written
- * values of all threads. */
-void unfinished_publish_for_read(const struct call *c);
+/* Like unfinished_publish_own, for a reader. It also publishes the written values of other threads if the mount keeps
+ * no versions (version.h), or if the kernel fills the pages of their node id. `pages_id` is that id, or 0. */
+void unfinished_publish_for_read(const struct call *c, uint64_t pages_id);
 MUST_USE bool unfinished_awaits_hold(struct call *c, call_then *again);
 MUST_USE bool unfinished_awaits_writer(struct call *c, call_then *again);
 

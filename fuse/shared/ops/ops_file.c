@@ -159,6 +159,11 @@ static void open_gone(struct open_call *c)
         buf_release(&own.head);
         return;
     }
+    if (!n->ino && version_is_retry(call)) { /* Its creation has failed, so the name never existed. */
+        retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
+        call_reply_errno(call, ENOENT);
+        return;
+    }
     open_again(call);
 }
 
@@ -227,11 +232,15 @@ static void open_begin(struct call *call, enum rgkv_err err, const char *why)
 {
     int flags = ((struct open_call *)call)->fi.flags;
     bool reads = opens_for_content(flags);
-    if (err && (err == RGKV_CANCELLED || !call->node->ino)) { /* else it is the writer's own trouble */
+    bool needs_creation = !call->node->ino && !(is_lack_of_space(err) && (flags & O_ACCMODE) == O_RDONLY);
+    if (err && (err == RGKV_CANCELLED || needs_creation)) { /* else it is the writer's own trouble */
         call_reply_err(call, err, why);
         return;
     }
-    (reads ? unfinished_publish_for_read : unfinished_publish_own)(call);
+    if (reads)
+        unfinished_publish_for_read(call, 0);
+    else
+        unfinished_publish_own(call);
     if (reads && !version_is_retry(call) && unfinished_awaits_writer(call, open_begin))
         return;
     if (unfinished_awaits_hold(call, open_begin))

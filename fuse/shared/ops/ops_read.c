@@ -244,6 +244,9 @@ static unsigned facts_of(struct read_call *c)
     struct handle *h = c->h;
     const struct inode *n = h->node;
     const struct pin *p = &h->version.pin;
+    /* An empty version has no pages, so the kernel asks for those of the value that a writer here has put into it. */
+    if (c->of_page && !version_of_pages(&h->version)->size && n->lineage.replaced > p->version)
+        version_renew(h);
     unsigned facts = refresh_facts(h, call_thread(&c->call), c->of_page);
     c->last_lock = facts & READ_LOCKED ? h->m->shared->refresh.locks : 0;
     c->had_pages = c->last_lock && (h->version.paged || version_has_foreign_pages(h));
@@ -307,7 +310,7 @@ static void read_beside_writes(struct read_call *c)
 static void read_begin(struct call *call, enum rgkv_err err, const char *why)
 {
     struct read_call *c = (struct read_call *)call;
-    unfinished_publish_for_read(call);
+    unfinished_publish_for_read(call, c->of_page ? c->h->node_id : 0);
     struct handle *other = handle_shared(c->h, call);
     if (err == RGKV_CANCELLED)
         call_reply_err(call, err, why);

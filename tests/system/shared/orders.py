@@ -23,6 +23,7 @@ FLAGS = {"read": os.O_RDONLY, "write": os.O_WRONLY, "update": os.O_RDWR, "append
          "trunc": os.O_WRONLY | os.O_TRUNC, "create": os.O_WRONLY | os.O_TRUNC | os.O_CREAT}
 FAILURES_PER_CASE = 2
 LOCK_KEPT_ORDERS = 5  # A mount delays the recall of a lock that it has just used.
+DIED = "the process has died"
 DRIVER = 0  # The number of the process that prepares and checks the files.
 
 WITH_DESCRIPTOR = {
@@ -217,7 +218,10 @@ class Processes:
         if call.process == DRIVER:
             return self.own.run(*request)
         self.pipes[call.process].send(request)
-        return self.pipes[call.process].recv()
+        try:
+            return self.pipes[call.process].recv()
+        except EOFError:
+            return DIED
 
     def skip_second(self, mounts: set[str]) -> None:
         """Advances the clocks, and wakes the mounts so that they notice."""
@@ -288,6 +292,9 @@ def run_order(processes, size, order):
         elif call.verb == "close":
             writers.pop(call.process, None)
         trace.append((call, result))
+        if result == DIED:
+            show(trace, None)
+            sys.exit(f"To repeat it: tests/system/shared/orders.sh {size} {' '.join(map(spell, order))}")
         if call.verb == "lock":
             locks[call.process] = call.mount
         elif call.verb == "unlock":

@@ -178,7 +178,7 @@ def before(state, call):
     number = state.names.get(call.args[0]) if by_name else own and own.file
     only_looks = call.verb in ("read", "stat", "mmap", "size") or call.verb == "open" and call.args[1] == "read"
     opens_to_read = call.verb == "open" and call.args[1] in READING
-    reads = opens_to_read or call.verb == "read"
+    reads = opens_to_read or call.verb == "read" or call.verb == "mmap" and shares_size(state, own)
     for process, fd in state.open.items():
         if process == call.process or fd.mount != call.mount or not fd.has_unsent():
             continue
@@ -256,8 +256,22 @@ def shown_without_read(state: State, fd: Descriptor) -> range:
     return same if fd.has_read and fd.mode == "read" else range(same[0], file.newest() + 1)
 
 
+def progress(state: State, mount: str, number: int) -> list[int]:
+    """The sizes of the new values that are being written to a file on the mount: "its size shows the progress"."""
+    return [fd.offset for fd in state.open.values() if (fd.mount, fd.file) == (mount, number) and fd.truncated is not None]
+
+
+def shares_size(state: State, fd: Descriptor) -> bool:
+    """True if the descriptor has no old value to keep apart from that of a writer on its mount."""
+    return fd.mode == "update" or not state.files[fd.file].values[fd.index].data
+
+
+def progress_through(state: State, fd: Descriptor) -> list[int]:
+    return progress(state, fd.mount, fd.file) if shares_size(state, fd) else []
+
+
 def do_mmap(state: State, call: Call) -> list[tuple[str, State]]:
-    outcomes = []
+    outcomes = [(repr(""), state)] if 0 in progress_through(state, state.open[call.process]) else []
     for index in shown_without_read(state, state.open[call.process]):
         new = state.clone()
         fd = new.open[call.process]
@@ -271,7 +285,8 @@ def do_mmap(state: State, call: Call) -> list[tuple[str, State]]:
 
 def do_size(state: State, call: Call) -> list[tuple[str, State]]:
     fd = state.open[call.process]
-    return [(f"size {len(state.files[fd.file].values[index].data)}", state) for index in shown_without_read(state, fd)]
+    sizes = [len(state.files[fd.file].values[index].data) for index in shown_without_read(state, fd)]
+    return [(f"size {size}", state) for size in sizes + progress_through(state, fd)]
 
 
 def do_write(state, call):
@@ -312,9 +327,8 @@ def do_stat(state, call, name):
     if name not in state.names:
         return [("ENOENT", state)]
     number = state.names[name]
-    here = [fd for fd in state.open.values() if (fd.mount, fd.file) == (call.mount, number)]
-    sizes = [fd.offset for fd in here if fd.truncated is not None]  # "Sizes show the progress."
-    if not sizes or any(fd.mode in READING for fd in here):
+    sizes = progress(state, call.mount, number)
+    if not sizes or any((fd.mount, fd.file) == (call.mount, number) and fd.mode in READING for fd in state.open.values()):
         sizes.append(len(state.files[number].values[-1].data))
     return [(f"size {size}, {state.links(number)} links", state) for size in sizes]
 

@@ -91,6 +91,14 @@ def another_programs_refused_value_fails_no_reader_and_no_transaction(here: str,
 
 
 @file_case
+def a_reader_finds_no_file_if_its_creation_is_refused(here: str, there: str) -> None:
+    here = here.replace(top_a, UNTIMED)
+    redirect(here)
+    set_limit(there, 0)
+    equal(Call(read, here).result(), "ENOENT")
+
+
+@file_case
 def a_file_in_another_mounts_volume_cannot_be_opened_for_writing(here: str, there: str) -> None:
     with open(f"{work}/volume/log", "wb", 0) as log:
         log.write(OLD)
