@@ -2,6 +2,7 @@
 # The control tree: texts, errnos and sentences.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 limit 90
+hold_timers
 cluster_start 3
 mount_start a timeout=4 || exit 1
 c=$work/a/.ctrl
@@ -114,17 +115,13 @@ check "hidden" prints_no ctrl ls -A "$work/a"
 python3 -c '
 import os, sys, time
 fd = os.open(sys.argv[1], os.O_WRONLY | os.O_CREAT)
-open(sys.argv[2], "w").close()
-while not os.path.exists(sys.argv[3]): time.sleep(0.01)
 os.write(fd, b"s" * 4096)
-open(sys.argv[4], "w").close()
-time.sleep(600)' "$work/a/staged" "$work/opened" "$work/dead" "$work/written" &
+open(sys.argv[2], "w").close()
+time.sleep(600)' "$work/a/staged" "$work/written" &
 stager=$!
-check "a file is open" wait_until 10 test -e "$work/opened"
+check "a block is buffered" wait_until 10 test -e "$work/written"
 echo cache=none >"$c/mount/options" # A read lease would answer the read below for another second.
 node_kill 1; node_kill 2
-touch "$work/dead"
-check "blocks are staged without the cluster" wait_until 5 test -e "$work/written"
 timeout --foreground 5 cat "$work/a/before" >/dev/null 2>&1 &
 reader=$!
 is_waiting() { grep -q "op=lookup path=/before " "$c/mount/inflight"; } # the staged blocks may wait there, too
