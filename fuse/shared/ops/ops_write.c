@@ -332,7 +332,13 @@ static void write_to_buffer(struct write_call *c)
     if (is_value && !commits && write_probes(c))
         return;
     c->fits = dirty_may_buffer(h, offset, c->data.len);
-    commits |= !c->fits && (!is_value || (is_short && !dirty_awaits_hold(h)));
+    /* A database repeats a refused write, so the refusal must not fail its earlier writes to a new file. */
+    bool may_be_repeated = is_value && h->pending.buffer.fresh && handle_is_rdwr(h);
+    if (!c->fits && may_be_repeated && h->pending.accepted) {
+        commit_own(h, call, write_begin);
+        return;
+    }
+    commits |= !c->fits && (!is_value || may_be_repeated || (is_short && !dirty_awaits_hold(h)));
     enum rgkv_err err = offset + c->data.len > VALUE_BYTES_MAX ? RGKV_TOO_LARGE : dirty_write(h, offset, data_of(c), commits);
     if (err == RGKV_BUSY)
         commit_make_room(h, call, write_begin);

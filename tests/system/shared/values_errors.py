@@ -91,6 +91,18 @@ def another_programs_refused_value_fails_no_reader_and_no_transaction(here: str,
 
 
 @file_case
+def a_new_database_can_repeat_its_refused_write(here: str, there: str) -> None:
+    set_limit(there, 16 * len(BLOCK))
+    fd = os.open(here, os.O_RDWR | os.O_CREAT)
+    equal([outcome(os.write, fd, BLOCK[:4096]) for _ in range(300)].count("EDQUOT") > 0, True)
+    accepted = os.lseek(fd, 0, os.SEEK_CUR)
+    set_limit(there, 16 * len(BLOCK))
+    os.write(fd, BLOCK)
+    os.close(fd)
+    equal(read(there), b"n" * accepted + BLOCK)
+
+
+@file_case
 def a_reader_finds_no_file_if_its_creation_is_refused(here: str, there: str) -> None:
     here = here.replace(top_a, UNTIMED)
     redirect(here)
