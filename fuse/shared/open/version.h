@@ -9,8 +9,8 @@
  *   OPEN to read        fails with ESTALE if a hidden value is being written through the id. It also fails if the value
  *                       was replaced since the lookup, and has another size or still has readers. The kernel looks the
  *                       name up again, and gets an alias for this thread alone
- *   O_TRUNC, truncate   fail likewise if others read the file or write a value through this id, because the kernel drops
- *                       its pages. A truncation to another size than 0 is a change in place, so readers get that size
+ *   O_TRUNC, truncate   fail likewise if others read the file or write a value through this id, because the kernel
+ *                       drops its pages. A truncation to a size above 0 is a change in place, so readers get that size
  *
  * A value that only grew, or that this mount changed in place, counts as the same: its readers continue in the new
  * version, and the kernel drops the pages that a write changes. A file that is open with O_RDWR is "live": its open

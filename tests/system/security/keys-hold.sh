@@ -95,7 +95,10 @@ for i in 1 2 3 4 5 6 7 8; do
     writers+=($!)
 done
 wait "${writers[@]}"
-check "parallel writers stay within the limit" test "$(stored "$a/box")" -le 4194304
+# A file is stored once all its writes have succeeded, and the open uploads may be as large as the limit.
+check "parallel writers exceed the limit only by their open uploads" test "$(stored "$a/box")" -le $((2 * 4194304))
+check_same "refused files store nothing" "$(stored "$a/box")" "$(($(find "$a/box" -name 'f?' | wc -l) * 1500000))"
+check_fails "a later writer is refused" fill "$q/later" 1500000
 rm -r "${q:?}"/*
 
 wait_until 20 fill "$q/one" 1900000 && ln "$q/one" "$q/two" && ln "$q/one" "$q/three" || fail "no file with three names"
