@@ -80,7 +80,7 @@ def a_refused_write_does_not_bring_a_truncated_journal_back(a: str, b: str) -> N
 def fsync_through_another_descriptor_reports_a_refused_new_value(a: str, b: str) -> None:
     put(f"{a}/f")
     os.setxattr(b, "user.rgkv.max", b"1")
-    reader, writer = os.open(f"{a}/f", os.O_RDONLY), os.open(f"{a}/f", os.O_RDWR)
+    reader, writer = os.open(f"{a}/f", os.O_RDONLY), os.open(f"{a}/f", os.O_WRONLY)
     equal(outcome(put, f"{a}/g", b"x"), "EDQUOT")  # The mount has no margin after this.
     equal(outcome(os.write, writer, b"x" * PAGE), "EDQUOT")
     for _ in range(2):
