@@ -52,6 +52,7 @@ struct retry {
         bool failed;   /* The thread is at its second attempt. */
     } moved;
     struct fetched_version fetched; /* FILE_GONE: the result of the second lookup. */
+    bool awaits_lookup;             /* FILE_GONE: that lookup has not been answered yet. */
     bool reached;                   /* WATCH: the second walk has come to the name. */
     struct retry *next;
 };

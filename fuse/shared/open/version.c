@@ -114,13 +114,13 @@ static bool is_unused_alias(const struct call *c)
     return !h && c->node_id != c->node->id;
 }
 
-void version_expect_retry(const struct call *c)
+void version_expect_retry(const struct call *c, const struct inode *n)
 {
     if (!version_is_kept(c->m))
         return;
-    retry_begin(attempt_of(c, c->node), mount_now_us(c->m));
+    retry_begin(attempt_of(c, n), mount_now_us(c->m));
     if (!call_thread(c))
-        retry_begin(attempt_by_name(c, c->node), mount_now_us(c->m));
+        retry_begin(attempt_by_name(c, n), mount_now_us(c->m));
 }
 
 bool version_is_retry(const struct call *c)
@@ -197,7 +197,7 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
     if (ok)
         retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
     else
-        version_expect_retry(c);
+        version_expect_retry(c, c->node);
     return ok;
 }
 

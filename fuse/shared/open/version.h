@@ -43,8 +43,8 @@ uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *
 /* True if the call may open or truncate the file through its node id. Otherwise the reply is ESTALE. */
 bool version_fits(const struct call *c, int flags, const struct kv_attr *a);
 /* Records that the call fails with ESTALE, so that version_fits accepts its next attempt. */
-void version_expect_retry(const struct call *c);
-bool version_is_retry(const struct call *c);     /* True if the call is such an attempt. */
+void version_expect_retry(const struct call *c, const struct inode *n);
+bool version_is_retry(const struct call *c); /* True if the call is such an attempt. */
 /* True if open files keep their version. False with `cache=S` or `reexport`, where each file has only one node id. */
 bool version_is_kept(const struct mount *m);
 /* Pins the version `a`, which begins with `head`, for a handle that was just opened to read. */

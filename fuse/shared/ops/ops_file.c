@@ -117,16 +117,18 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
         forget_handle(h);
 }
 
-/* Fails the open with ESTALE, so that the kernel looks the name up again. The kernel retries only once, so the second
- * attempt is prepared for both causes of ESTALE: it gets its own node id (version.h), and a version that stays readable
- * if the file is removed (replaced.h). */
+/* Fails the open with ESTALE, so that the kernel looks the name up again. The kernel retries only once, so that lookup
+ * prepares for both causes of ESTALE: it fetches a version that stays readable if the file is removed (replaced.h), and
+ * may return a node id for this thread alone (version.h). */
 static void open_again(struct call *call)
 {
     const struct inode *n = call->node, *dir = inode_parent(n);
-    version_expect_retry(call);
-    if (dir)
-        retry_begin((struct attempt){RETRY_FILE_GONE, call_thread(call), dir->id, inode_name(n)},
-                    mount_now_us(call->m));
+    if (dir) {
+        const struct attempt first = {RETRY_FILE_GONE, call_thread(call), dir->id, inode_name(n)};
+        retry_begin(first, mount_now_us(call->m))->awaits_lookup = true;
+    } else {
+        version_expect_retry(call, n);
+    }
     call_reply_errno(call, ESTALE);
 }
 
@@ -159,7 +161,7 @@ static void open_gone(struct open_call *c)
         buf_release(&own.head);
         return;
     }
-    if (!n->ino && version_is_retry(call)) { /* Its creation has failed, so the name never existed. */
+    if (!n->ino && (retry || version_is_retry(call))) { /* Its creation has failed, so the name never existed. */
         retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
         call_reply_errno(call, ENOENT);
         return;
