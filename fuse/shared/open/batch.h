@@ -17,7 +17,7 @@ struct batch {
     /* Its new value is to be stored even if unfinished, as after an unlock, and opens no hold. */
     bool published;
     bool ends_hold;           /* The handle's hold ends once this batch is stored. */
-    bool accepted;            /* It has data that write(2) has accepted within a margin. */
+    bool accepted;            /* It has data or a creation that was accepted within a margin. */
     struct deferred deferred; /* Not valid if the buffer is empty. */
     uint64_t growth_bytes;    /* The most that its acknowledged writes in place add to the store (margin.h). */
     unsigned unanswered;      /* The number of last changes whose calls wait for the commit. A failure undoes them. */

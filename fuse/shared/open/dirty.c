@@ -121,6 +121,8 @@ void dirty_create(struct handle *h)
     h->dirty.replaces = truncates && !handle_is_rdwr(h);
     write_buffer_create(&h->pending.buffer, truncates);
     h->pending.buffer.truncated.known = truncates; /* There was no file. */
+    /* The open succeeds on the strength of a margin, so the file must be stored even if nothing is written to it. */
+    h->pending.accepted = mount_format(h->m) >= FORMAT_HOLDS && margins_get(h->m, h->node).bytes;
 }
 
 void dirty_truncate(struct handle *h, const struct kv_attr *a)

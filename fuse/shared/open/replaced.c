@@ -50,10 +50,13 @@ void replaced_remember(struct mount *m, struct retry *retry, const struct kv_att
         version_set(&retry->fetched, a, head);
 }
 
-const struct fetched_version *replaced_find(const struct mount *m, uint64_t ino)
+const struct fetched_version *replaced_find(const struct mount *m, const struct inode *n)
 {
-    const struct replaced_file *f = m->shared->replaced ? &m->shared->replaced->files[ino % SLOTS] : NULL;
-    return f && f->version.attr.ino == ino && mount_now_us(m) - f->fetched_us < VALID_US ? &f->version : NULL;
+    const struct replaced_file *f = m->shared->replaced ? &m->shared->replaced->files[n->ino % SLOTS] : NULL;
+    if (!f || f->version.attr.ino != n->ino || mount_now_us(m) - f->fetched_us >= VALID_US)
+        return NULL;
+    /* The caller's own lookup may have seen a newer version without fetching it. */
+    return f->version.attr.version >= n->last.version ? &f->version : NULL;
 }
 
 void replaced_free(struct replaced *r)

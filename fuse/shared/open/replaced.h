@@ -15,8 +15,8 @@ void replaced_missed(struct mount *m, const struct inode *n);
 bool replaced_expected(const struct mount *m, const struct inode *dir);
 /* The retry, if there is one, gets its own copy, which no other lookup can displace. */
 void replaced_remember(struct mount *m, struct retry *retry, const struct kv_attr *a, struct bytes head);
-/* The version of the file `ino` that a lookup has just fetched, or NULL. The next replaced_remember ends its life. */
-const struct fetched_version *replaced_find(const struct mount *m, uint64_t ino);
+/* The version of the file `n` that a lookup has just fetched, or NULL. The next replaced_remember ends its life. */
+const struct fetched_version *replaced_find(const struct mount *m, const struct inode *n);
 void replaced_free(struct replaced *r); /* NULL is fine */
 /* The retry of the caller's open of this name, or NULL. `dir` may be NULL. */
 struct retry *replaced_retry(const struct call *c, const struct inode *dir, const char *name);

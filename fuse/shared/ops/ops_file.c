@@ -152,7 +152,7 @@ static void open_gone(struct open_call *c)
     const struct retry *retry = replaced_retry(call, dir, inode_name(n));
     const struct fetched_version *v = retry && n->ino && retry->fetched.attr.ino == n->ino ? &retry->fetched : NULL;
     if (!v && (c->fi.flags & O_ACCMODE) == O_RDONLY)
-        v = replaced_find(call->m, n->ino);
+        v = replaced_find(call->m, n);
     replaced_missed(call->m, n);
     if (v && !(c->fi.flags & O_TRUNC)) {
         struct fetched_version own = {.attr = v->attr}; /* The open frees the retry. */

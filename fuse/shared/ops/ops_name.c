@@ -371,7 +371,7 @@ static void readlink_done(struct call *c, const struct client_effect *e)
     const struct fetched_version *v = NULL;
     if (e->err == RGKV_NOT_FOUND) {
         replaced_missed(c->m, c->node);
-        v = replaced_find(c->m, c->node->ino);
+        v = replaced_find(c->m, c->node);
     }
     if (e->err && !v) {
         call_reply_err(c, e->err, e->why);

@@ -120,7 +120,7 @@ class Run:
     def write(self, random: Random, mount: str, size: int | None = None) -> None:
         history = random.choice(self.histories)
         kind, value, number = self.pick_writer(random, size or pick_size(random), history in self.moving)
-        change = Change(f"{kind} on {mount}", value, number, unlinks=kind == "tar", syncs="syncs" in kind,
+        change = Change(f"{kind} on {mount}", value, number, mount=mount, unlinks=kind == "tar", syncs="syncs" in kind,
                         closes="prints" not in kind, short_writes=WRITERS[kind][3])
 
         def begin() -> None:

@@ -32,6 +32,7 @@ class Change:
     what: str
     value: bytes | None  # None: the change only removes the name.
     number: int = 0
+    mount: str = ""
     unlinks: bool = False  # It takes the name away from the file that other writers may have open.
     is_atomic: bool = False  # A rename or a transaction has no excuse.
     crosses_shards: bool = False
@@ -138,8 +139,10 @@ class History:
                                        source.short_writes == "lines" and read.ends_line)
 
     def is_excused(self, read: Read, current: list[Change]) -> bool:
-        if read.shape == "prefix":
-            return any(change is read.source and change.may_show_parts(read.end) for change in current)
+        if read.shape == "prefix":  # A writer that goes on in place also publishes the other values of its mount.
+            return read.source in current and any(
+                change.mount == read.source.mount and change.may_show_parts(read.end) and
+                (change is read.source or change.end > read.source.start) for change in current)
         return read.shape in ("empty", "newline", "mixture") and any(each.may_show_parts(read.end) for each in current)
 
     def is_explained(self, failed: Change, limits: list[Change]) -> bool:

@@ -103,11 +103,11 @@ def a_new_database_can_repeat_its_refused_write(here: str, there: str) -> None:
 
 
 @file_case
-def a_reader_finds_no_file_if_its_creation_is_refused(here: str, there: str) -> None:
-    here = here.replace(top_a, UNTIMED)
-    redirect(here)
+def an_empty_new_file_is_stored_if_a_limit_comes_after_its_open(here: str, there: str) -> None:
+    fd = redirect(here.replace(top_a, UNTIMED))
     set_limit(there, 0)
-    equal(Call(read, here).result(), "ENOENT")
+    os.close(fd)
+    equal(read(there), b"")
 
 
 @file_case

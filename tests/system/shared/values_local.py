@@ -1,6 +1,8 @@
 """The cases of values-local.sh. `here` is a path on the writer's mount, and `there` is the same path on another.
 The additional argument says whether the programs are `visible` or `invisible` to the writer's mount."""
+import fcntl
 import os
+import signal
 import subprocess
 import sys
 import time
@@ -81,6 +83,30 @@ def a_waiting_reader_survives_replacements_of_the_name(here: str, there: str) ->
         time.sleep(0.05)
     os.close(fd)
     assert reader.result() in (OLD, b""), reader.result()
+
+
+def read_while_removed(here: str, there: str) -> object:
+    """The other mount removes the file between a reader's lookup and its open, which waits for a lease."""
+    signal.signal(signal.SIGIO, signal.SIG_IGN)
+    fd = os.open(here, os.O_RDONLY)
+    fcntl.fcntl(fd, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+    reader = Call(read, here)
+    wait_until(20, lambda: fcntl.fcntl(fd, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "the reader waits")
+    os.unlink(there)
+    os.close(fd)
+    return reader.result()
+
+
+@file_case
+def a_reader_of_a_removed_file_gets_no_value_older_than_its_lookup(here: str, there: str) -> None:
+    put(there, OLD)
+    put(f"{there}.first", OLD)
+    read_while_removed(f"{here}.first", f"{there}.first")  # For a second, lookups here also fetch their files.
+    time.sleep(0.7)
+    os.stat(here)
+    put(there, OLD.upper())
+    time.sleep(0.35)
+    assert read_while_removed(here, there) in (OLD.upper(), "ENOENT"), "the read is stale"
 
 
 @file_case

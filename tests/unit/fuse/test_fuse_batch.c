@@ -83,7 +83,7 @@ static void a_value_with_a_refused_write_does_not_replace_the_old_one(void **sta
     assert_outcome(batch_of(NEW_VALUE, "abC"), NONE, STORED, false);
 }
 
-static void a_file_without_writes_gets_no_overdraft(void **state)
+static void a_truncation_without_writes_gets_no_overdraft(void **state)
 {
     assert_outcome(batch_of(NEW_VALUE, ""), ONLY_OVERDRAFT, STORED, false);
 }
@@ -122,7 +122,7 @@ int main(void)
         cmocka_unit_test(a_call_that_waits_gets_no_overdraft),
         cmocka_unit_test(a_refusal_in_place_spares_the_accepted_writes),
         cmocka_unit_test(a_value_with_a_refused_write_does_not_replace_the_old_one),
-        cmocka_unit_test(a_file_without_writes_gets_no_overdraft),
+        cmocka_unit_test(a_truncation_without_writes_gets_no_overdraft),
         cmocka_unit_test(a_refused_resize_is_not_repeated),
         cmocka_unit_test(only_data_that_must_be_stored_outlasts_the_timeout),
     };
