@@ -111,6 +111,15 @@ struct retry *retry_of(struct attempt a, uint64_t now_us)
     return r;
 }
 
+const struct fetched_version *retry_fetched(int tid, uint64_t ino, uint64_t now_us)
+{
+    const struct caller *c = ino ? caller_find(tid) : NULL;
+    for (const struct retry *r = c ? c->retries : NULL; r; r = r->next)
+        if (now_us <= r->until_us && r->fetched.attr.ino == ino)
+            return &r->fetched;
+    return NULL;
+}
+
 static struct retry *retry_new(struct caller *c, struct attempt a)
 {
     const char *name = a.name ? a.name : "";

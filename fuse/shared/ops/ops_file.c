@@ -150,7 +150,7 @@ static void open_gone(struct open_call *c)
     struct call *call = &c->call;
     const struct inode *n = call->node, *dir = inode_parent(n);
     const struct retry *retry = replaced_retry(call, dir, inode_name(n));
-    const struct fetched_version *v = retry && n->ino && retry->fetched.attr.ino == n->ino ? &retry->fetched : NULL;
+    const struct fetched_version *v = retry_fetched(call_thread(call), n->ino, mount_now_us(call->m));
     if (!v && (c->fi.flags & O_ACCMODE) == O_RDONLY)
         v = replaced_find(call->m, n);
     replaced_missed(call->m, n);
