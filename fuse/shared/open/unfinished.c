@@ -7,14 +7,6 @@
 /* A creation without O_TRUNC and without writes hides nothing. */
 static bool hides_contents(const struct handle *h) { return handle_is_hidden(h) && !dirty_only_creates(h); }
 
-bool unfinished_exists(const struct inode *n)
-{
-    const struct handle *h = n->dirty;
-    while (h && !hides_contents(h))
-        h = h->dirty.node_next;
-    return h || n->has_hold;
-}
-
 static struct handle *own_unpublished(const struct call *c)
 {
     for (struct handle *h = c->node->handles; h && handle_may_write(h); h = h->node_next)

@@ -10,9 +10,6 @@
 
 #include "fuse/core/call/call.h"
 
-/* True if a descriptor of this mount holds the file, or hides a new value of it. */
-bool unfinished_exists(const struct inode *n);
-
 /* Publishes the values that the calling thread is writing to the call's file. */
 void unfinished_publish_own(const struct call *c);
 /* Like unfinished_publish_own, for a reader. It also publishes the written values of other threads if the mount keeps

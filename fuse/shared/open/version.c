@@ -4,6 +4,7 @@
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/open/lmdb.h"
+#include "fuse/shared/open/replaced.h"
 
 /* ---- the version that an open file shows ---- */
 
@@ -166,8 +167,21 @@ static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 
 bool version_is_kept(const struct mount *m) { return m->options->cache_s == 0 && !m->options->reexport; }
 
+/* Gives the second attempt of an open that has missed its file an alias, so that no new version can fail it again. If
+ * programs have the file open and none is replacing it, the open shares their id instead, and so meets their leases. */
+static void prepare_after_miss(const struct call *c, const struct inode *n)
+{
+    struct retry *retry = replaced_retry(c, inode_parent(n), inode_name(n));
+    if (!retry || !retry->awaits_lookup)
+        return;
+    retry->awaits_lookup = false;
+    if (n->type == KV_FILE && (!n->handles || n->has_hold || value_writer(n, 0)))
+        version_expect_retry(c, n);
+}
+
 uint64_t version_node_id(struct call *c, struct inode *n, const struct kv_attr *a)
 {
+    prepare_after_miss(c, n);
     bool one =
         !version_is_kept(c->m) || n->type != KV_FILE || inode_removed_here(n) || (!n->handles && !may_be_retry(c, n));
     uint64_t id = one ? n->id : choose(c, n, a);

@@ -9,7 +9,6 @@
 #include "fuse/shared/ops/top_mkdir.h"
 #include "fuse/shared/open/replaced.h"
 #include "fuse/shared/open/siblings.h"
-#include "fuse/shared/open/unfinished.h"
 
 static void *begin(fuse_req_t req, fuse_ino_t parent, const char *name, const char *op, size_t bytes, struct key *ret_k)
 {
@@ -175,14 +174,11 @@ static void lookup_fetched(struct call *call, const struct client_effect *e)
     struct retry *retry = replaced_retry(call, call->node, c->name);
     const struct inode *n = inode_child(&call->m->inodes, call->node, c->name);
     struct handle *creator = retry && n && e->err == RGKV_NOT_FOUND ? handle_creating(n) : NULL;
-    if (!e->err)
+    if (!e->err) {
         replaced_remember(call->m, retry, &e->reply->attr, e->reply->data);
-    else if (retry && !creator && e->err == RGKV_NOT_FOUND) /* No OPEN follows that would end this retry. */
-        retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
-    if (retry && retry->awaits_lookup && !creator) {
+    } else if (retry && !creator && e->err == RGKV_NOT_FOUND) { /* No OPEN follows that would end this retry. */
         retry->awaits_lookup = false;
-        if (!e->err && n && unfinished_exists(n)) /* The open will wait, and the version may change meanwhile. */
-            version_expect_retry(call, n);
+        retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
     }
     if (creator)
         commit_settle(creator, call, lookup_closed);
