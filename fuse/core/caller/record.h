@@ -82,7 +82,7 @@ void callers_release(void);
 struct retry *retry_begin(struct attempt a, uint64_t now_us);
 /* Is this a second attempt? Returns its retry, or NULL. */
 struct retry *retry_of(struct attempt a, uint64_t now_us);
-/* Returns the version of a file that the thread's second lookup has fetched, or NULL. The file may have been renamed. */
+/* Returns the version that the thread's second lookup has fetched, or NULL. The file may have been renamed since. */
 const struct fetched_version *retry_fetched(int tid, uint64_t ino, uint64_t now_us);
 void retry_end(struct retry *r, uint64_t now_us); /* NULL is fine. */
 /* Ends the thread's retry, whatever its name. It does nothing for unnamed threads, which all have the same id. */
