@@ -27,6 +27,7 @@ run() {
 # shellcheck disable=SC2053 # The argument is a pattern.
 sends() { local got; got=$(run); [[ $got == $1 ]] || { echo "  $got"; cat "$work/said"; return 1; }; }
 is_down() { [[ $("$rgkvfs" check "$work/a") == down:* ]]; }
+has_names() { "$rgkvfs" status --json "$work/a" | grep -cE '"host": "(alpha|bravo|charlie)"' | grep -qx 3; }
 has_lost() { [[ $("$rgkvfs" check "$work/a") == "degraded: ${node_addr[$1]} has been silent"* ]]; }
 
 : >"$work/settings"
@@ -35,6 +36,8 @@ check "and the reason" grep -q "RGKVFS_NOTIFY_COMMAND is not set" "$work/said"
 
 settings 1
 check "the cluster is sound" wait_until 30 is_sound
+# A new cluster is sound about two seconds before it has recorded the names, and a killed node cannot report its name.
+check "it has recorded the host names" wait_until 30 has_names
 check "the first run reports" sends "0 Subject: rgkvfs: sound: *"$'\n'"sound: *first report*"
 check "the second one does not" sends "0 "
 
