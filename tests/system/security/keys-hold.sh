@@ -98,7 +98,10 @@ wait "${writers[@]}"
 # A file is stored once all its writes have succeeded, and the open uploads may be as large as the limit.
 check "parallel writers exceed the limit only by their open uploads" test "$(stored "$a/box")" -le $((2 * 4194304))
 check_same "refused files store nothing" "$(stored "$a/box")" "$(($(find "$a/box" -name 'f?' | wc -l) * 1500000))"
-check_fails "a later writer is refused" fill "$q/later" 1500000
+# The uploads may also have left no room for each other, so that none was stored. Three more files never fit.
+before=$(stored "$a/box")
+for i in 1 2 3; do fill "$q/later$i" 1500000 2>/dev/null; done
+check "later writers stop at the limit" test "$(stored "$a/box")" -le $((before > 4194304 ? before : 4194304))
 rm -r "${q:?}"/*
 
 wait_until 20 fill "$q/one" 1900000 && ln "$q/one" "$q/two" && ln "$q/one" "$q/three" || fail "no file with three names"
