@@ -56,7 +56,7 @@ errnos_ask
 
 # trouble NAME MS ERRNO…: every tool, at once: it fails, within so many ms (each of its calls has the timeout, cp and dd make two), saying one of the errnos, and the sentence is there.
 trouble() {
-    local name=$1 ms=$2 tool status took errno words
+    local name=$1 ms=$2 tool status took allowed errno words
     shift 2
     echo >"$c/error"
     for tool in $tools; do one_tool "$name" "$tool" & echo $! >>"$work/$name.pids"; done
@@ -65,7 +65,10 @@ trouble() {
     for tool in $tools; do
         read -r status took <"$work/$name.$tool.result"
         check "$name: $tool fails" test "$status" != 0
-        check "$name: $tool within $ms ms ($took)" test "$took" -le "$ms"
+        # A tool that has created its file just before the outage can wait in fstat, then in write, and then in close.
+        allowed=$ms
+        if grep -q " getattr /$tool/$name " "$c/error"; then allowed=$((ms + timeout * 1000)); fi
+        check "$name: $tool within $allowed ms ($took)" test "$took" -le "$allowed"
         words=none
         for errno in "$@"; do
             grep -qF "${errno_says[$errno]}" "$work/$name.$tool.err" && words=$errno
@@ -76,14 +79,20 @@ trouble() {
         check "$name: the sentence of $tool is in error" grep -qE " /$tool(/$name)? $words [A-Za-z]" "$c/error"
         echo "$words" >"$work/$name.$tool.errno"
     done
+    cat "$c/error" >"$work/$name.errors"
 }
 
-# EHOSTDOWN was only said of what was surely not applied.
+# EHOSTDOWN was only said of what was surely not applied. A creation can succeed under a read lease in the first moment
+# of an outage. That file is stored later, but without the data of the failed write.
 surely_not_applied() {
     local name=$1 tool
     for tool in $tools; do
         [ "$(cat "$work/$name.$tool.errno")" = EHOSTDOWN ] || continue
-        check "$name: $tool left no file behind" test ! -e "$work/b/$tool/$name"
+        if grep -qE " (getattr|write) /$tool/$name " "$work/$name.errors"; then
+            check "$name: $tool left no data behind" test ! -s "$work/b/$tool/$name"
+        else
+            check "$name: $tool left no file behind" test ! -e "$work/b/$tool/$name"
+        fi
     done
 }
 
