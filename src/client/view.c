@@ -76,6 +76,7 @@ void view_start_kv(struct client *c, struct request *r)
     if (r->kv.op == KV_RENAME)
         r->kv.key2_hint = names_hint(c, r->kv.key2);
     r->kv.large = r->kv.acls = true;
+    r->kv.follows = c->view.format >= FORMAT_FOLLOWERS;
     r->kv.omits_zeros = r->kv.op == KV_GET;
     if (request_mutates(r))
         r->kv.flags |= KV_KNOWS_VOLUMES;

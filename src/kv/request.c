@@ -37,6 +37,8 @@ static bool inodes_fields_fit(const struct kv_request *q)
 {
     if ((q->flags & KV_NUMBER_REDIRECTED && !kv_by_number(q)) || (q->within && kv_op_between_shards(q->op)))
         return false;
+    if (q->target.origin && q->target.origin >= q->target.base)
+        return false;
     return q->target.base <= q->target.version && (!q->target.version || q->op == KV_RENAME_TARGET) && (!q->root_changes || is_of_root(q));
 }
 
@@ -344,6 +346,8 @@ enum rgkv_err kv_request_check(const struct kv_request *q, uint32_t nshards)
 
 static uint32_t format_of_fields(const struct kv_request *q)
 {
+    if (q->target.origin)
+        return FORMAT_FOLLOWERS;
     if (q->hold || q->parent_ns || (q->op != KV_PATCH && (q->acknowledged || (q->asks_margin && q->op != KV_PUT))))
         return FORMAT_HOLDS;
     if (q->opened.wall_ns || (q->op == KV_XATTR_LIST && q->flags & KV_LIFETIMES))

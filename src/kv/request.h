@@ -109,6 +109,7 @@ struct kv_target {
     uint64_t type; /* An enum kv_type. */
     uint64_t ino, size;
     uint64_t version, base; /* In the old shard. 0 before FORMAT_INODES. */
+    uint64_t origin;        /* The same. It needs FORMAT_FOLLOWERS. */
     uint64_t client;        /* It has asked for the rename. 0 before FORMAT_WATCHES. */
     uint64_t skipped;       /* The bytes of a hole right before the range. It needs `large`. */
 };
@@ -150,6 +151,7 @@ struct kv_request {
     uint32_t flags, set;
     bool large;    /* The sender knows holes, and sizes beyond OLD_VALUE_BYTES_MAX (FORMAT_LARGE). */
     bool acls;     /* The sender knows `security` in attributes (rights.h; FORMAT_APPLICATIONS). */
+    bool follows;  /* The sender knows `origin` in attributes. Its view has FORMAT_FOLLOWERS; the group need not. */
     bool reserves; /* PATCH: `span` counts as allocated (V11). Only a batch makes such a request; it is never sent. */
     /* For the buffered writes of a shared mount (usage/margin.h; FORMAT_MARGINS). */
     /* PUT, PATCH: the reply has `margin_bytes`. From FORMAT_HOLDS on, UPLOAD_WRITE and STAT may ask, too. Such a STAT
@@ -229,6 +231,7 @@ static inline struct kv_attr kv_attr_for(const struct kv_request *q, struct kv_a
 {
     a.hole_bytes = q->large ? a.hole_bytes : 0;
     a.security = q->acls ? a.security : 0;
+    a.origin = q->follows ? a.origin : 0;
     return a;
 }
 const char *kv_op_name(uint32_t op); /* "put". NULL for an operation that clients do not send. */

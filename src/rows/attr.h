@@ -35,6 +35,9 @@ struct kv_attr {
     /* The value has only grown since this version, so bytes that were read from any later version are still valid.
      * A listing has 0 here. */
     uint64_t base;
+    /* If the value was changed in place: the version in which it was last replaced, which is below `base`. Otherwise 0,
+     * as always before FORMAT_FOLLOWERS and in a listing. Sent only in reply to a request with `follows`. */
+    uint64_t origin;
     uint64_t ino; /* Unique in the cluster (kv/fs/numbers.c). Puts and renames keep it. */
     int64_t atime_ns, mtime_ns, ctime_ns;
     uint32_t links; /* Number of names; 0 means one. A listing has KV_LINKS_SOME for more than one. */
@@ -48,6 +51,8 @@ static inline bool kv_attr_continues(const struct kv_attr *a, uint64_t version)
 {
     return a->base <= version && version <= a->version;
 }
+/* The version in which the value was last replaced, by a Put or by a truncation to 0 (P155). */
+static inline uint64_t kv_attr_origin(const struct kv_attr *a) { return a->origin ? a->origin : a->base; }
 static inline uint64_t kv_attr_allocated(const struct kv_attr *a) { return a->size - MIN(a->hole_bytes, a->size); }
 
 /* The attributes that KV_SETATTR stored for the root (kv/root.h). */

@@ -13,6 +13,8 @@
 #define HIGH_MAX ((1u << HIGH_SHARED_SHIFT) - 1)
 #define HIGH_IS_LONG 0x80000000u    /* of the value's own: it follows, with the revision of the hole map */
 #define HIGH_COUNTS_OWN 0x40000000u /* of the value's own: the bytes of all generations follow the shared ones */
+#define HIGH_HAS_ORIGIN 0x20000000u /* of the value's own: the origin follows those */
+#define HIGH_FLAGS (HIGH_IS_LONG | HIGH_COUNTS_OWN | HIGH_HAS_ORIGIN)
 #define LONG_HIGH_BYTES 12u
 #define LONG_HIGH_RESERVES 1u /* beside HIGH_IS_LONG: the reservation follows, too */
 #define RESERVATION_BYTES 16u
@@ -119,6 +121,7 @@ static size_t head_bytes(const struct meta *m)
 {
     size_t large = attr_size(&m->attr) - ATTR_BYTES + (has_long_high(m) ? LONG_HIGH_BYTES : 0);
     large += m->reserved.end ? RESERVATION_BYTES : 0;
+    large += m->attr.origin ? sizeof(m->attr.origin) : 0;
     return META_HEAD_BYTES + large + layers_bytes(m) + (m->attr.links > 1 ? LINKS_BYTES : 0);
 }
 size_t meta_size(const struct meta *m) { return head_bytes(m) + m->tail_len; }
@@ -130,6 +133,7 @@ void meta_encode(const struct meta *m, uint8_t *to)
     to = put64(to, m->attr.base);
     uint32_t long_high = HIGH_IS_LONG | (m->reserved.end ? LONG_HIGH_RESERVES : 0);
     uint32_t layers = m->n_shared << HIGH_SHARED_SHIFT | (meta_counts_own(m) ? HIGH_COUNTS_OWN : 0);
+    layers |= m->attr.origin ? HIGH_HAS_ORIGIN : 0;
     to = put32(to, (has_long_high(m) ? long_high : m->high) | layers);
     if (has_long_high(m))
         to = put64(put32(to, m->high), meta_hole_bytes(m) ? m->map_revision : 0);
@@ -140,6 +144,8 @@ void meta_encode(const struct meta *m, uint8_t *to)
             put32(put64(to, m->shared[i].generation), m->shared[i].high | (m->shared[i].one_put ? HIGH_IS_ONE_PUT : 0));
     for (uint32_t i = 0; meta_counts_own(m) && i <= m->n_shared; i++)
         to = put64(to, i ? m->shared[i - 1].bytes : m->own_bytes);
+    if (m->attr.origin)
+        to = put64(to, m->attr.origin);
     if (m->attr.links > 1)
         to = put32(to, m->attr.links);
     if (m->tail_len)
@@ -153,8 +159,9 @@ static bool high_decode(const uint8_t **from, const uint8_t *end, struct meta *m
     bool is_long = word & HIGH_IS_LONG, reserves = is_long && word & LONG_HIGH_RESERVES;
     if (is_long && (size_t)(end - *from) < LONG_HIGH_BYTES + (reserves ? RESERVATION_BYTES : 0))
         return false;
-    m->n_shared = (word & ~(HIGH_IS_LONG | HIGH_COUNTS_OWN)) >> HIGH_SHARED_SHIFT;
+    m->n_shared = (word & ~HIGH_FLAGS) >> HIGH_SHARED_SHIFT;
     m->counts_own = word & HIGH_COUNTS_OWN;
+    m->attr.origin = (word & HIGH_HAS_ORIGIN) != 0; /* This marks the field as present, until meta_decode reads it. */
     m->high = is_long ? get32(from) : word & HIGH_MAX;
     m->map_revision = is_long ? get64(from) : 0;
     m->reserved.hole_bytes = reserves ? get64(from) : 0;
@@ -189,6 +196,11 @@ bool meta_decode(struct bytes in, struct meta *ret_m)
         in.len - head_bytes(ret_m) > VALUE_INLINE_BYTES)
         return false;
     ret_m->tail_len = (uint32_t)(in.len - head_bytes(ret_m));
+    if (ret_m->attr.origin) {
+        ret_m->attr.origin = get64(&from);
+        if (!ret_m->attr.origin || ret_m->attr.origin >= ret_m->attr.base)
+            return false;
+    }
     if (ret_m->attr.links > 1)
         ret_m->attr.links = get32(&from);
     if (ret_m->tail_len)

@@ -87,6 +87,7 @@
  *                  Since FORMAT_RESTORES: with bit 30 of that field, le64 bytes of the own generation and of
  *                  each shared one follow the shared ones
  *                  Since FORMAT_APPLICATIONS: with mode | 0x8000, le16 security follows the ctime and the hole bytes
+ *                  Since FORMAT_FOLLOWERS: with bit 29 of `high`, le64 origin precedes the links
  *                  Of a directory `high` is 1 if its prefix is its number, and the tail is its prefix if that is another dentry key than its own
  *                  Since FORMAT_INODES a history row may begin with a zero and le64: the number of the directory that the file was in
  *   grant          bit n (of byte n / 8): the number `last` - n is unused

@@ -77,13 +77,15 @@ static void kv_reply_encode(const struct msg *m, struct body_out *o)
     put_attr(o, &r->attr);
     put_pair(o, r->has_attr,
              r->more | (r->unwatched ? IS_UNWATCHED : 0) | (r->base_before ? HAS_TAIL : 0) | (r->facts.len ? HAS_LEASE : 0) |
-                 (r->attr.hole_bytes ? IS_LARGE : 0) | (r->margin_bytes ? HAS_MARGIN : 0) | (zeros ? OMITS_ZEROS : 0));
+                 (r->attr.hole_bytes ? IS_LARGE : 0) | (r->margin_bytes ? HAS_MARGIN : 0) | (zeros ? OMITS_ZEROS : 0) |
+                 (r->attr.origin ? HAS_ORIGIN : 0));
     put_number(o, r->err ? r->leader_member : r->attr.links | (uint64_t)r->attr.indexed << 32);
     put_without_zeros(o, r->data, zeros);
     put_text(o, r->leader_addr);
     put_tail(o, &r->base_before, 1);
     put_tail(o, &r->attr.hole_bytes, 1);
     put_tail(o, &r->margin_bytes, 1);
+    put_tail(o, &r->attr.origin, 1);
     ASSERT(r->facts.len <= FACTS_BYTES_MAX);
     put_trailer(o, r->facts);
 }
@@ -97,7 +99,8 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_attr(in, &r->attr);
     take_pair(in, &has_attr, &more);
     r->has_attr = in_bool(in, has_attr);
-    r->more = in_bool(in, more & ~(IS_UNWATCHED | HAS_TAIL | HAS_LEASE | IS_LARGE | HAS_MARGIN | OMITS_ZEROS));
+    r->more = in_bool(in, more & ~(IS_UNWATCHED | HAS_TAIL | HAS_LEASE | IS_LARGE | HAS_MARGIN | OMITS_ZEROS |
+                                   HAS_ORIGIN));
     r->unwatched = more & IS_UNWATCHED;
     r->omits_zeros = more & OMITS_ZEROS;
     uint64_t number = take_number(in);
@@ -109,6 +112,7 @@ static void kv_reply_decode(struct body_in *in, struct msg *m)
     take_tail(in, more & HAS_TAIL, &r->base_before, 1);
     take_tail(in, more & IS_LARGE, &r->attr.hole_bytes, 1);
     take_tail(in, more & HAS_MARGIN, &r->margin_bytes, 1);
+    take_tail(in, more & HAS_ORIGIN, &r->attr.origin, 1);
     r->facts = take_trailer(in, more & HAS_LEASE, FACTS_BYTES_MAX);
     /* An oversized reply becomes an error, because a refused frame would only make the client ask again. */
     if (r->data.len > DATA_BYTES_MAX)
@@ -119,7 +123,7 @@ const struct codec codec_kv_reply = {
     .name = "KV_REPLY",
     .struct_bytes = sizeof(struct kv_reply),
     .shape = {.numbers = 15},
-    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + 4 * sizeof(uint64_t) + sizeof(uint32_t) + FACTS_BYTES_MAX,
+    .bulk_max = DATA_BYTES_MAX + ADDR_BYTES_MAX + 5 * sizeof(uint64_t) + sizeof(uint32_t) + FACTS_BYTES_MAX,
     .encode = kv_reply_encode,
     .decode = kv_reply_decode,
 };

@@ -17,7 +17,7 @@ static inline enum rgkv_err take_err(struct body_in *in)
 /* ---- struct kv_request ---- */
 #define KV_REQUEST_NUMBERS 15
 #define KV_REQUEST_TAIL_BYTES 32u
-#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES + 88 + FENCE_BYTES_MAX + LEASE_REQUEST_BYTES_MAX)
+#define KV_REQUEST_BULK_MAX (2 * KEY_BYTES_MAX + DATA_BYTES_MAX + KV_REQUEST_TAIL_BYTES + 96 + FENCE_BYTES_MAX + LEASE_REQUEST_BYTES_MAX)
 /* A range takes 16 bytes. The numbers and headers take less than 1 KiB. */
 static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_MAX,
               "the largest request with the largest fence fits into one entry, and so into one frame");
@@ -35,7 +35,9 @@ static_assert(KV_REQUEST_BULK_MAX + PATCH_RANGES_MAX * 16 + 1024 <= ENTRY_BYTES_
 #define OMITS_ZEROS 0x00100000u     /* A request has `omits_zeros`. The data of a reply is encoded as in zeros.h. */
 #define HAS_OPENED 0x00080000u      /* The three le64 numbers of `opened` follow that version. */
 #define HAS_HOLD 0x00040000u        /* le64 `hold` follows `opened`. */
-#define HAS_PARENT_TIME 0x00020000u /* le64 `parent_ns` ends the request's bulk. */
+#define HAS_PARENT_TIME 0x00020000u /* le64 `parent_ns` follows `hold`. */
+#define HAS_ORIGIN 0x00010000u      /* le64 origin follows a request's `parent_ns`, or a reply's margin. */
+#define KNOWS_ORIGINS 0x00008000u   /* A request has `follows`. */
 void put_trailer(struct body_out *o, struct bytes trailer); /* nothing if it is empty */
 struct bytes take_trailer(struct body_in *in, bool announced, uint32_t bytes_max);
 #define KV_RANGES_TABLE {.columns = 2, .rows_max = PATCH_RANGES_MAX}

@@ -137,7 +137,7 @@ size_t kv_request_bulk_bytes(const struct kv_request *q)
            (q->fs_snapshot ? sizeof(q->fs_snapshot) : 0) + (q->max_bytes ? sizeof(q->max_bytes) : 0) +
            (q->local.token ? 2 * sizeof(uint64_t) : 0) + (q->local.version ? sizeof(q->local.version) : 0) +
            (q->opened.wall_ns ? sizeof(q->opened) : 0) + (q->hold ? sizeof(q->hold) : 0) +
-           (q->parent_ns ? sizeof(q->parent_ns) : 0) +
+           (q->parent_ns ? sizeof(q->parent_ns) : 0) + (q->target.origin ? sizeof(q->target.origin) : 0) +
            (q->fence.len ? sizeof(uint32_t) + q->fence.len : 0) + (q->lease.len ? sizeof(uint32_t) + q->lease.len : 0);
 }
 
@@ -180,7 +180,8 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
                               (q->local.version ? NAMES_VERSION : 0) | (q->omits_zeros ? OMITS_ZEROS : 0) |
                               (q->asks_margin ? HAS_MARGIN : 0) | (q->acknowledged ? IS_ACKNOWLEDGED : 0) |
                               (q->opened.wall_ns ? HAS_OPENED : 0) | (q->hold ? HAS_HOLD : 0) |
-                              (q->parent_ns ? HAS_PARENT_TIME : 0));
+                              (q->parent_ns ? HAS_PARENT_TIME : 0) | (q->target.origin ? HAS_ORIGIN : 0) |
+                              (q->follows ? KNOWS_ORIGINS : 0));
     put_pair(o, q->flags, q->set);
     put_pair(o, (uint32_t)q->key.len, (uint32_t)q->key2.len);
     put_pair(o, (uint32_t)data.len, q->mode | q->umask << ABOVE_MODE_SHIFT);
@@ -207,6 +208,7 @@ void put_kv_request(struct body_out *o, const struct kv_request *q, unsigned tab
         put_tail(o, (uint64_t[]){q->opened.shard, q->opened.time_us, q->opened.wall_ns}, 3);
     put_tail(o, &q->hold, 1);
     put_tail(o, (const uint64_t *)&q->parent_ns, 1);
+    put_tail(o, &q->target.origin, 1);
     put_ranges(o, q, table);
 }
 
@@ -253,9 +255,10 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
     take_pair(in, &q->shard, &op);
     q->op = in_op(in, op & ~(HAS_TAIL | HAS_FENCE | HAS_LEASE | HAS_SNAPSHOT | IS_LARGE | HAS_LIMIT | KNOWS_ACLS |
                              IS_LOCAL | HAS_MARGIN | IS_ACKNOWLEDGED | NAMES_VERSION | OMITS_ZEROS | HAS_OPENED |
-                             HAS_HOLD | HAS_PARENT_TIME));
+                             HAS_HOLD | HAS_PARENT_TIME | HAS_ORIGIN | KNOWS_ORIGINS));
     q->large = op & IS_LARGE;
     q->acls = op & KNOWS_ACLS;
+    q->follows = op & KNOWS_ORIGINS;
     q->asks_margin = op & HAS_MARGIN;
     q->acknowledged = op & IS_ACKNOWLEDGED;
     q->omits_zeros = op & OMITS_ZEROS;
@@ -287,6 +290,7 @@ void take_kv_request(struct body_in *in, struct kv_request *q, unsigned table)
         take_opened(in, &q->opened);
     take_tail(in, op & HAS_HOLD, &q->hold, 1);
     take_tail(in, op & HAS_PARENT_TIME, (uint64_t *)&q->parent_ns, 1);
+    take_tail(in, op & HAS_ORIGIN, &q->target.origin, 1);
     take_ranges(in, q, table);
     data_decode(in, q);
 

@@ -73,7 +73,7 @@ static bool room_eq(const struct msg_room *a, const struct msg_room *b)
 static bool request_eq(const struct kv_request *a, const struct kv_request *b)
 {
     bool eq = EQ(client) && EQ(seq) && EQ(floor) && EQ(born_us) && EQ(shard) && EQ(op) && EQ(flags) && EQ(set) &&
-              EQ(asks_margin) && EQ(acknowledged) && EQ(hold) && EQ(parent_ns) &&
+              EQ(asks_margin) && EQ(acknowledged) && EQ(hold) && EQ(parent_ns) && EQ(follows) && EQ(target.origin) &&
               EQ_BYTES(key) && EQ_BYTES(key2) && EQ_BYTES(data) && EQ(version) && EQ(offset) && EQ(length) && EQ(mode) &&
               EQ(uid) && EQ(gid) && EQ(atime_ns) && EQ(mtime_ns) && EQ(now_ns) && EQ(n_ranges) && EQ(within) &&
               EQ(local.token) && EQ(local.batch) && EQ(local.version) && EQ(omits_zeros) &&
@@ -90,7 +90,8 @@ static bool request_eq(const struct kv_request *a, const struct kv_request *b)
 
 static bool attr_eq(const struct kv_attr *a, const struct kv_attr *b)
 {
-    return EQ(type) && EQ(mode) && EQ(uid) && EQ(gid) && EQ(size) && EQ(version) && EQ(base) && EQ(ino) && EQ(atime_ns) &&
+    return EQ(type) && EQ(mode) && EQ(uid) && EQ(gid) && EQ(size) && EQ(version) && EQ(base) && EQ(origin) &&
+           EQ(ino) && EQ(atime_ns) &&
            EQ(mtime_ns) && EQ(ctime_ns) && EQ(links) && EQ(indexed);
 }
 

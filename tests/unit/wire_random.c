@@ -259,6 +259,8 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
     q.omits_zeros = q.flags & 16;
     if (q.flags & 32)
         q.opened = (struct kv_opened){q.client, q.seq, q.born_us | 1};
+    q.follows = q.flags & 256;
+    q.target.origin = q.flags & 512 ? q.floor : 0;
     q.hold = q.flags & 64 ? q.floor : 0;
     q.parent_ns = q.flags & 128 ? q.mtime_ns : 0;
     return q;
@@ -284,6 +286,7 @@ static void random_kv_reply(struct prng *p, struct arena *a, struct kv_reply *r)
         r->attr.links = random_u32(p);
         r->attr.indexed = random_bool(p);
         r->attr.hole_bytes = random_number(p);
+        r->attr.origin = r->attr.base & 1 ? r->attr.version : 0;
         r->leader_member = 0;
     }
     RANDOM_TEXT(p, r->leader_addr);

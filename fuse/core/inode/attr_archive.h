@@ -23,6 +23,7 @@ static inline void attr_archive(struct archive *a, struct kv_attr *attr)
     ARCHIVE_NUMBER(a, 13, attr->indexed);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, attr->hole_bytes);
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 1, attr->security);
+    ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL + 2, attr->origin);
 }
 
 #endif

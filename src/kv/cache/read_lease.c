@@ -39,7 +39,8 @@ static uint8_t read_between(struct reader *r, uint8_t min, uint8_t max)
 static void attr_put(struct buf *out, const struct kv_attr *a)
 {
     buf_put_u8(out, (uint8_t)a->type);
-    buf_put_u8(out, (uint8_t)(a->indexed | a->xattrs << 1 | (a->hole_bytes != 0) << 2 | (a->security != 0) << 3));
+    buf_put_u8(out, (uint8_t)(a->indexed | a->xattrs << 1 | (a->hole_bytes != 0) << 2 | (a->security != 0) << 3 |
+                              (a->origin != 0) << 4));
     buf_put_le16(out, (uint16_t)a->mode);
     buf_put_le32(out, a->uid);
     buf_put_le32(out, a->gid);
@@ -54,12 +55,14 @@ static void attr_put(struct buf *out, const struct kv_attr *a)
         buf_put_le64(out, a->hole_bytes);
     if (a->security)
         buf_put_le16(out, a->security);
+    if (a->origin)
+        buf_put_le64(out, a->origin);
 }
 
 static void attr_read(struct reader *r, struct kv_attr *a)
 {
     a->type = (enum kv_type)read_between(r, KV_FILE, KV_LINK);
-    uint8_t flags = read_between(r, 0, 15);
+    uint8_t flags = read_between(r, 0, 31);
     a->indexed = flags & 1;
     a->xattrs = flags & 2;
     a->mode = read_le16(r);
@@ -74,7 +77,8 @@ static void attr_read(struct reader *r, struct kv_attr *a)
     a->ctime_ns = (int64_t)read_le64(r);
     a->hole_bytes = flags & 4 ? read_le64(r) : 0;
     a->security = flags & 8 ? read_le16(r) : 0;
-    r->ok &= (!(flags & 4) || a->hole_bytes) && (!(flags & 8) || a->security);
+    a->origin = flags & 16 ? read_le64(r) : 0;
+    r->ok &= (!(flags & 4) || a->hole_bytes) && (!(flags & 8) || a->security) && (!(flags & 16) || a->origin);
 }
 
 void fact_put(struct buf *out, const struct fact *f)

@@ -229,6 +229,7 @@ enum rgkv_err kv_rename_target_request(struct kv *k, const struct kv_intent *i, 
     if (k->format >= FORMAT_INODES) {
         q.target.version = m.attr.version;
         q.target.base = m.attr.base;
+        q.target.origin = m.attr.origin;
     }
     const bool has_lost = value_read(&k->rows, i->shard, &m, m.attr.version, offset, ret_range->len, out).to;
     if (offset + ret_range->len == m.attr.size && m.attr.xattrs) {

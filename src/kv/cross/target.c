@@ -163,7 +163,7 @@ static void take_attrs(struct op *o, struct meta *m, uint64_t ino)
     const struct kv_request *q = o->q;
     m->attr = (struct kv_attr){
         .type = (enum kv_type)q->target.type, .mode = q->mode, .uid = q->uid, .gid = q->gid, .size = m->attr.size,
-        .hole_bytes = m->attr.hole_bytes,
+        .hole_bytes = m->attr.hole_bytes, .origin = keeps_versions(o) ? q->target.origin : 0,
         .version = o->revision, .base = keeps_versions(o) ? q->target.base : o->revision, .ino = ino,
         .atime_ns = q->atime_ns, .mtime_ns = q->mtime_ns, .ctime_ns = q->now_ns,
     };

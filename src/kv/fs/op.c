@@ -126,6 +126,30 @@ static void file_written(struct op *o, struct meta *m, uint64_t size_before)
     o->attr = m->attr;
 }
 
+/* True if the patch only adds bytes at or behind the end of a value of `size` bytes. */
+static bool only_adds(const struct kv_request *q, uint64_t size)
+{
+    for (unsigned i = 0; i < q->n_ranges; i++)
+        if (q->ranges[i].offset < size)
+            return false;
+    return q->n_ranges && !(q->flags & KV_TRUNCATE);
+}
+
+/* Applies a patch, and records whether it has replaced the value, grown it, or changed it in place (P155). */
+static void patch_change(struct op *o, struct value *v)
+{
+    const struct kv_request *q = o->q;
+    struct kv_attr *a = &v->meta->attr;
+    const struct kv_attr before = *a;
+    (kv_allocates(q) ? value_allocate : value_patch)(v, o->at.key, q);
+    if (o->k->format < FORMAT_FOLLOWERS || (q->flags & KV_TRUNCATE && !q->new_size))
+        a->origin = 0;
+    else if (only_adds(q, before.size))
+        a->base = before.base;
+    else /* One revision may both create and change a file. */
+        a->origin = kv_attr_origin(&before) < a->base ? kv_attr_origin(&before) : 0;
+}
+
 /* A patch's limits were checked with the request: every range and the new size end within the largest value. */
 static void value_change(struct op *o, struct meta *m, bool found, const struct upload_row *upload, struct meta *source)
 {
@@ -135,12 +159,12 @@ static void value_change(struct op *o, struct meta *m, bool found, const struct 
         value_append(&v, o->q->data);
         break;
     case KV_PATCH:
-        (kv_allocates(o->q) ? value_allocate : value_patch)(&v, o->at.key, o->q);
+        patch_change(o, &v);
         break;
     default:
         if (found)
             value_keep_old(&v, o->at.key, true);
-        m->reserved.end = 0;
+        m->reserved.end = m->attr.origin = 0;
         if (upload)
             upload_commit(o, upload, m);
         else if (source)

@@ -47,7 +47,7 @@ static bool meta_fits(uint32_t format, const struct meta *m)
 {
     return (format >= FORMAT_CLONES || !m->n_shared) && (format >= FORMAT_LARGE || !meta_is_large(m)) &&
            security_fits(format, m->attr.security) && (format >= FORMAT_RESERVES || !m->reserved.end) &&
-           (format >= FORMAT_RESTORES || !meta_counts_own(m));
+           (format >= FORMAT_RESTORES || !meta_counts_own(m)) && (format >= FORMAT_FOLLOWERS || !m->attr.origin);
 }
 
 static bool meta_row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes key, struct bytes value,
@@ -178,8 +178,9 @@ static bool pinned_row_valid(uint32_t format, bool (*shaped)(struct bytes, struc
                              struct bytes key, struct bytes value, struct meta *scratch)
 {
     scratch->attr.security = 0;
-    scratch->reserved.end = 0;
+    scratch->reserved.end = scratch->attr.origin = 0;
     return shaped(key, value, scratch) && security_fits(format, scratch->attr.security) &&
+           (format >= FORMAT_FOLLOWERS || !scratch->attr.origin) &&
            (format >= FORMAT_RESERVES || !scratch->reserved.end);
 }
 
