@@ -66,7 +66,7 @@ void call_ask_node(struct call *c, const struct inode *n, const struct kv_reques
     enum rgkv_err err = tree_address(n, &room, &copy);
     if (!err && !n->ino)
         err = restrict_to_creation(c, n, &copy, &done);
-    c->asked_nameless = n->nameless && !c->needs_name && kv_by_number(&copy);
+    c->asked_nameless = (c->reaches_removed || (n->nameless && !c->needs_name)) && kv_by_number(&copy);
     copy.flags |= c->asked_nameless ? KV_NAMELESS : 0;
     copy.hints.is_held = q->op == KV_GET && !(q->flags & KV_IF_VERSION) && n->has_hold;
     if (err) {

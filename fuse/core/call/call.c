@@ -29,6 +29,7 @@ void *call_begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes)
     m->stats.requests++;
     c->uid = req ? fuse_req_ctx(req)->uid : UID_UNKNOWN;
     if (req) {
+        c->thread = call_thread(c);
         c->clears_suid = c->uid == UID_UNKNOWN ? m->request_clears_suid : c->uid != 0;
         fuse_req_interrupt_func(req, interrupted_callback, c);
     }

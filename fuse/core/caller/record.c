@@ -28,7 +28,6 @@ static uint64_t window_us(struct attempt a)
 static void retry_free(struct caller *c, struct retry *r)
 {
     LL_DELETE(c->retries, r);
-    buf_release(&r->fetched.head);
     mem_free(r);
 }
 
@@ -111,13 +110,21 @@ struct retry *retry_of(struct attempt a, uint64_t now_us)
     return r;
 }
 
-const struct fetched_version *retry_fetched(int tid, uint64_t ino, uint64_t now_us)
+bool retry_has_found(int tid, uint64_t node_id, uint64_t now_us)
 {
-    const struct caller *c = ino ? caller_find(tid) : NULL;
-    for (const struct retry *r = c ? c->retries : NULL; r; r = r->next)
-        if (now_us <= r->until_us && r->fetched.attr.ino == ino)
-            return &r->fetched;
-    return NULL;
+    const struct caller *c = caller_find(tid);
+    const struct retry *r = c ? c->retries : NULL;
+    while (r && !(now_us <= r->until_us && r->found == node_id))
+        r = r->next;
+    return r != NULL;
+}
+
+bool caller_is_retrying(int tid, uint64_t now_us)
+{
+    struct caller *c = caller_find(tid);
+    if (c)
+        expire_retries(c, now_us);
+    return c && c->retries;
 }
 
 static struct retry *retry_new(struct caller *c, struct attempt a)

@@ -34,12 +34,6 @@ struct attempt {
     const char *name; /* NULL is "". */
 };
 
-/* The attributes and the first bytes of a file. */
-struct fetched_version {
-    struct kv_attr attr;
-    struct buf head;
-};
-
 struct retry {
     struct attempt first; /* It owns the name. */
     uint64_t until_us;
@@ -51,9 +45,9 @@ struct retry {
         bool replaces; /* The kernel had another dentry there, and repeats the LOOKUP after dropping it. */
         bool failed;   /* The thread is at its second attempt. */
     } moved;
-    struct fetched_version fetched; /* FILE_GONE: the result of the second lookup. */
-    bool awaits_lookup;             /* FILE_GONE: that lookup has not been answered yet. */
-    bool reached;                   /* WATCH: the second walk has come to the name. */
+    uint64_t found;     /* FILE_GONE: the id of the node that the second lookup has returned; 0: none. */
+    bool awaits_lookup; /* FILE_GONE: that lookup is for an open, and has not been answered yet. */
+    bool reached;       /* WATCH: the second walk has come to the name. */
     struct retry *next;
 };
 
@@ -82,8 +76,10 @@ void callers_release(void);
 struct retry *retry_begin(struct attempt a, uint64_t now_us);
 /* Is this a second attempt? Returns its retry, or NULL. */
 struct retry *retry_of(struct attempt a, uint64_t now_us);
-/* Returns the version that the thread's second lookup has fetched, or NULL. The file may have been renamed since. */
-const struct fetched_version *retry_fetched(int tid, uint64_t ino, uint64_t now_us);
+/* True if the thread's second lookup has returned this node. The file may have been renamed since. */
+bool retry_has_found(int tid, uint64_t node_id, uint64_t now_us);
+/* True if the thread has a retry of any cause. */
+bool caller_is_retrying(int tid, uint64_t now_us);
 void retry_end(struct retry *r, uint64_t now_us); /* NULL is fine. */
 /* Ends the thread's retry, whatever its name. It does nothing for unnamed threads, which all have the same id. */
 void retry_cancel(enum retry_cause cause, int tid);

@@ -35,10 +35,17 @@ static bool want(struct mount *m, const struct inode *n, uint64_t version)
     return true;
 }
 
+bool held_pin(struct mount *m, const struct inode *n) { return want(m, n, 0); }
+
+void held_unpin(struct mount *m, const struct inode *n)
+{
+    pinner_release(m->shared->held_files->pinner, (struct pin_target){.ino = n->ino});
+}
+
 bool held_nameless(struct mount *m, struct inode *n)
 {
     if (!n->nameless && n->type == KV_FILE && n->ino && n->handles && !n->orphan)
-        n->nameless = want(m, n, 0);
+        n->nameless = held_pin(m, n);
     return n->nameless;
 }
 
@@ -55,7 +62,7 @@ bool held_retries_attr(struct call *c, const struct client_effect *e)
 void held_named(struct mount *m, struct inode *n)
 {
     if (n->nameless)
-        pinner_release(m->shared->held_files->pinner, (struct pin_target){.ino = n->ino});
+        held_unpin(m, n);
     n->nameless = n->removed_here = false;
 }
 

@@ -1,7 +1,12 @@
-/* Lets a program open a file that another mount keeps replacing or removing. The file may be gone between LOOKUP and
- * OPEN, and the kernel tries only twice. So for a while after such a miss, lookups in that directory also fetch the
- * beginning of the file. If the file is gone at OPEN, the program gets that version, as if its open had come just
- * before the rename. A file that still exists is never served from here. */
+/* Calls whose file is removed or replaced between the kernel's LOOKUP and the request that follows it.
+ *
+ * The first attempt fails with ESTALE, so that the kernel looks the name up again. The kernel does that only once. **A
+ * repeated call therefore acts on the file that it has found, even if that file has lost its name**, as on a local
+ * disk. The mount never turns a call to the name's new file, whose permissions the kernel has not checked.
+ *
+ * The store keeps a removed file for a minute (kv/pin/protocol.h), so the request is sent again, to the removed file.
+ * It keeps no removed directory or symbolic link. A change of these succeeds without a request, and for a while after a
+ * readlink has missed, lookups in that directory also fetch the targets of links. */
 #ifndef RGKV_FUSE_REPLACED_H
 #define RGKV_FUSE_REPLACED_H
 
@@ -9,16 +14,35 @@
 #include "fuse/core/caller/record.h"
 #include "fuse/shared/open/state.h"
 
-/* A call has found that `n` is gone. */
-void replaced_missed(struct mount *m, const struct inode *n);
-/* Should a lookup in this directory fetch the file? */
-bool replaced_expected(const struct mount *m, const struct inode *dir);
-/* The retry, if there is one, gets its own copy, which no other lookup can displace. */
-void replaced_remember(struct mount *m, struct retry *retry, const struct kv_attr *a, struct bytes head);
-/* The version of the file `n` that a lookup has just fetched, or NULL. The next replaced_remember ends its life. */
-const struct fetched_version *replaced_find(const struct mount *m, const struct inode *n);
-void replaced_free(struct replaced *r); /* NULL is fine */
-/* The retry of the caller's open of this name, or NULL. `dir` may be NULL. */
+/* Fails the call with ESTALE, and records that its thread will repeat it. `opens` is true if the next attempt opens or
+ * truncates the file, and so may need its own node id (version.h). */
+void replaced_again(struct call *c, bool opens);
+/* Returns the retry of the caller's call on this name, or NULL. `dir` may be NULL. */
 struct retry *replaced_retry(const struct call *c, const struct inode *dir, const char *name);
+/* Records that a LOOKUP has found `n` under this name in the call's directory. */
+void replaced_found(const struct call *c, const char *name, const struct inode *n);
+
+/* Takes the reply to call_ask_node for c->node. True if the caller must repeat the request, which then reaches the
+ * removed file. A call with `changes` must end with replaced_end. */
+bool replaced_retries(struct call *c, const struct client_effect *e);
+/* The same for a request that only reads attributes, and may reach the removed file at the first attempt. */
+bool replaced_retries_read(struct call *c, const struct client_effect *e);
+/* True if the reply shows that a repeated call has missed the file which its own lookup has just found. */
+bool replaced_is_moot(const struct call *c, const struct client_effect *e);
+/* Replies with the error of a change. A file that is gone gives ESTALE, by replaced_again. */
+void replaced_fail(struct call *c, enum rgkv_err err, const char *why);
+/* Ends the pin and the retry of a change. Call it from the call's `release`. */
+void replaced_end(struct call *c);
+
+/* ---- the targets of symbolic links ---- */
+
+/* Records that a readlink has found the link `n` gone. */
+void replaced_missed(struct mount *m, const struct inode *n);
+/* True if a lookup in this directory should fetch the target. */
+bool replaced_expected(const struct mount *m, const struct inode *dir);
+void replaced_remember(struct mount *m, const struct kv_attr *a, struct bytes target);
+/* Returns the target of `n` that a lookup has fetched, or nothing. The next replaced_remember ends its life. */
+struct bytes replaced_target(const struct mount *m, const struct inode *n);
+void replaced_free(struct replaced *r); /* NULL is fine. */
 
 #endif

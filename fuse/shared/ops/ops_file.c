@@ -117,19 +117,14 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
         forget_handle(h);
 }
 
-/* Fails the open with ESTALE, so that the kernel looks the name up again. The kernel retries only once, so that lookup
- * prepares for both causes of ESTALE: it fetches a version that stays readable if the file is removed (replaced.h), and
- * may return a node id for this thread alone (version.h). */
+/* Fails the open with ESTALE, so that the kernel looks the name up again. The kernel retries only once, so the next
+ * attempt is prepared for both causes of ESTALE: it can open a file that is removed meanwhile (replaced.h), and its
+ * lookup may return a node id for this thread alone (version.h). */
 static void open_again(struct call *call)
 {
-    const struct inode *n = call->node, *dir = inode_parent(n);
-    if (dir) {
-        const struct attempt first = {RETRY_FILE_GONE, call_thread(call), dir->id, inode_name(n)};
-        retry_begin(first, mount_now_us(call->m))->awaits_lookup = true;
-    } else {
-        version_expect_retry(call, n);
-    }
-    call_reply_errno(call, ESTALE);
+    if (!inode_parent(call->node))
+        version_expect_retry(call, call->node);
+    replaced_again(call, true);
 }
 
 static void open_judge(struct open_call *c, const struct kv_attr *a, struct bytes head)
@@ -142,26 +137,12 @@ static void open_judge(struct open_call *c, const struct kv_attr *a, struct byte
         open_again(&c->call);
 }
 
-/* Handles a file that was removed since its lookup. The first attempt normally fails with ESTALE: OPEN does not show
- * O_CREAT, so only the kernel can decide to create the file. If the file is gone again, a second attempt without
- * O_TRUNC opens the removed file, as if the open had come just before the removal. */
-static void open_gone(struct open_call *c)
+/* Fails an open whose file is gone. OPEN does not show O_CREAT, so only the kernel can decide to create the file. */
+static void open_gone(struct call *call)
 {
-    struct call *call = &c->call;
-    const struct inode *n = call->node, *dir = inode_parent(n);
-    const struct retry *retry = replaced_retry(call, dir, inode_name(n));
-    const struct fetched_version *v = retry_fetched(call_thread(call), n->ino, mount_now_us(call->m));
-    if (!v && (c->fi.flags & O_ACCMODE) == O_RDONLY)
-        v = replaced_find(call->m, n);
-    replaced_missed(call->m, n);
-    if (v && !(c->fi.flags & O_TRUNC)) {
-        struct fetched_version own = {.attr = v->attr}; /* The open frees the retry. */
-        buf_put(&own.head, buf_bytes(&v->head));
-        open_judge(c, &own.attr, buf_bytes(&own.head));
-        buf_release(&own.head);
-        return;
-    }
-    if (!n->ino && (retry || version_is_retry(call))) { /* Its creation has failed, so the name never existed. */
+    const struct inode *n = call->node;
+    bool is_retry = replaced_retry(call, inode_parent(n), inode_name(n)) || version_is_retry(call);
+    if (!n->ino && is_retry) { /* Its creation has failed, so the name never existed. */
         retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
         call_reply_errno(call, ENOENT);
         return;
@@ -169,11 +150,15 @@ static void open_gone(struct open_call *c)
     open_again(call);
 }
 
+static void open_send(struct call *call);
+
 static void open_done(struct call *call, const struct client_effect *e)
 {
     struct open_call *c = (struct open_call *)call;
-    if (e->err == RGKV_NOT_FOUND) {
-        open_gone(c);
+    if (replaced_retries(call, e)) {
+        open_send(call);
+    } else if (e->err == RGKV_NOT_FOUND) {
+        open_gone(call);
     } else if (e->err) {
         call_reply_err(call, e->err, e->why);
     } else {
@@ -199,8 +184,6 @@ static bool needs_no_attributes(const struct open_call *c)
     return appends && c->call.m->options->cache_s == 0 && attr_whole(&c->call.node->last);
 }
 
-static void open_send(struct call *call);
-
 /* The reply also has the attributes, which are all that a write-only descriptor needs. */
 static void open_probed(struct call *call, const struct client_effect *e)
 {
@@ -216,7 +199,7 @@ static void open_send(struct call *call)
     struct open_call *c = (struct open_call *)call;
     struct kv_request get = {.op = KV_GET, .length = PIN_HEAD_BYTES_MAX}, stat = {.op = KV_STAT}, probe = margins_probe(BYTES_EMPTY);
     bool writes = (c->fi.flags & O_ACCMODE) != O_RDONLY || c->fi.flags & O_TRUNC;
-    if (writes && !c->probed && call->node->ino && margins_open_probes(call->m, call->node)) {
+    if (writes && !c->probed && !call->reaches_removed && call->node->ino && margins_open_probes(call->m, call->node)) {
         c->probed = true;
         call_ask_node(call, call->node, &probe, open_probed);
     } else if (needs_no_attributes(c)) {

@@ -63,6 +63,7 @@ static void reply_entry(struct name_call *c, const struct kv_attr *a)
     struct stat st;
     n->numbered = found_by_number(a);
     n->kernel_parent = call->node_id;
+    replaced_found(call, c->name, n);
     attr_seen(m, n, a);
     uint64_t id = n->type == KV_DIR ? moved_node_id(&m->inodes, call_thread(call), n, elsewhere, replaces, mount_now_us(m))
                   : crossing        ? own_id(&m->inodes, n)
@@ -102,6 +103,7 @@ static void reply_buffered_entry(struct name_call *c)
     struct stat st;
     if (n && attr_seen_by(c->call.m, n, NULL, n->id, &st)) {
         n->lookups++;
+        replaced_found(&c->call, c->name, n);
         call_reply_entry(&c->call, n, n->id, &st);
         return;
     }
@@ -167,7 +169,8 @@ static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
     call_ask(&c->call, &q, done);
 }
 
-/* The retry of an open needs a fetched version. So a buffered creation is stored first, as the open would do anyway. */
+/* Handles the reply to a lookup's GET, which fetches the target of a link, and waits for an unfinished value as an open
+ * does. For a repeated call, a buffered creation is stored first, so that the call finds a stored file. */
 static void lookup_fetched(struct call *call, const struct client_effect *e)
 {
     struct name_call *c = (struct name_call *)call;
@@ -175,7 +178,7 @@ static void lookup_fetched(struct call *call, const struct client_effect *e)
     const struct inode *n = inode_child(&call->m->inodes, call->node, c->name);
     struct handle *creator = retry && n && e->err == RGKV_NOT_FOUND ? handle_creating(n) : NULL;
     if (!e->err) {
-        replaced_remember(call->m, retry, &e->reply->attr, e->reply->data);
+        replaced_remember(call->m, &e->reply->attr, e->reply->data);
     } else if (retry && !creator && e->err == RGKV_NOT_FOUND) { /* No OPEN follows that would end this retry. */
         retry->awaits_lookup = false;
         retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
@@ -364,16 +367,15 @@ void fs_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t parent, const char *name
 
 static void readlink_done(struct call *c, const struct client_effect *e)
 {
-    const struct fetched_version *v = NULL;
+    struct bytes text = e->err ? BYTES_EMPTY : e->reply->data;
     if (e->err == RGKV_NOT_FOUND) {
         replaced_missed(c->m, c->node);
-        v = replaced_find(c->m, c->node);
+        text = replaced_target(c->m, c->node);
     }
-    if (e->err && !v) {
-        call_reply_err(c, e->err, e->why);
+    if (e->err && !text.len) {
+        replaced_fail(c, e->err, e->why);
         return;
     }
-    struct bytes text = v ? buf_bytes(&v->head) : e->reply->data;
     char target[SYMLINK_BYTES_MAX + 1];
     size_t len = MIN(text.len, SYMLINK_BYTES_MAX);
     memcpy(target, len ? (const char *)text.data : "", len);

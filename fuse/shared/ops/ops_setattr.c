@@ -13,6 +13,7 @@
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/race.h"
 #include "fuse/shared/open/refused_pages.h"
+#include "fuse/shared/open/replaced.h"
 #include "fuse/shared/open/commit_timer.h"
 #include "fuse/shared/open/siblings.h"
 #include "fuse/shared/open/unfinished.h"
@@ -38,6 +39,7 @@ struct setattr_call {
 static void setattr_release(struct call *call)
 {
     struct setattr_call *c = (struct setattr_call *)call;
+    replaced_end(call);
     if (c->h)
         handle_unref(c->h);
 }
@@ -86,10 +88,12 @@ static void set_done(struct call *c, const struct client_effect *e)
     struct stat st;
     if (e->err == RGKV_NOT_FOUND && c->node->type == KV_LINK && mode_is_special(&c->node->last))
         set_detached((struct setattr_call *)c); /* the kernel sets the times of a pipe that is used, also after its removal */
-    else if (held_retries_attr(c, e))
+    else if (held_retries_attr(c, e) || replaced_retries(c, e))
         set_ask((struct setattr_call *)c);
+    else if (c->node->type != KV_FILE && replaced_is_moot(c, e))
+        set_detached((struct setattr_call *)c);
     else if (e->err)
-        call_reply_err(c, e->err, e->why);
+        replaced_fail(c, e->err, e->why);
     else if (e->reply->has_attr && attr_whole(&e->reply->attr)) {
         attr_seen(c->m, c->node, &e->reply->attr);
         attr_seen_by(c->m, c->node, &e->reply->attr, c->node_id, &st);
@@ -311,9 +315,19 @@ static void resized(struct call *call, enum rgkv_err err, const char *why)
         set_begin(c);
 }
 
+static void resize_path_send(struct call *call, enum rgkv_err err, const char *why);
+
 static void resize_done(struct call *call, const struct client_effect *e)
 {
     struct setattr_call *c = (struct setattr_call *)call;
+    if (replaced_retries(call, e)) {
+        resize_path_send(call, RGKV_OK, "");
+        return;
+    }
+    if (e->err == RGKV_NOT_FOUND && call->about) {
+        replaced_again(call, true);
+        return;
+    }
     if (!e->err)
         attr_changed(call->m, call->node, e->reply, c->size ? ATTR_IN_PLACE : ATTR_REPLACED);
     resized(call, e->err, e->why);
@@ -399,7 +413,7 @@ static void resize(struct setattr_call *c)
     else if (c->h)
         resize_handle(&c->call, RGKV_OK, "");
     else if (!version_fits(&c->call, c->size ? O_WRONLY : O_TRUNC, &n->last))
-        call_reply_errno(&c->call, ESTALE); /* others read the file: the kernel looks again, and is given another number */
+        replaced_again(&c->call, true); /* others read the file: the kernel looks again, and is given another number */
     else
         refresh_before_truncate(&c->call, resize_path);
 }

@@ -15,6 +15,7 @@
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/held.h"
 #include "fuse/shared/open/race.h"
+#include "fuse/shared/open/replaced.h"
 #include "fuse/core/call/security_xattr.h"
 #include "fuse/shared/open/siblings.h"
 #include "fuse/core/call/xattr_reply.h"
@@ -39,7 +40,11 @@ static bool mount_answers(const char *name)
     return text_starts(name, OWN) && !lifetime_is_xattr(bytes_str(name)) && !usage_is_xattr(bytes_str(name));
 }
 
-static void xattr_release(struct call *c) { buf_release(&((struct xattr_call *)c)->value); }
+static void xattr_release(struct call *c)
+{
+    replaced_end(c);
+    buf_release(&((struct xattr_call *)c)->value);
+}
 
 static void reply_value(struct xattr_call *c, struct bytes value) { xattr_reply(&c->call, c->size, value); }
 
@@ -59,16 +64,27 @@ static uint64_t group_of_shard(const struct mount *m, uint32_t shard)
     return v && shard < v->nshards ? v->shards[shard].holder : 0;
 }
 
+/* Replies with the etag or the version. */
+static void reply_version(struct xattr_call *c, const struct kv_attr *a)
+{
+    char etag[TXN_ETAG_BYTES_MAX];
+    if (!strcmp(c->name, OWN "etag"))
+        reply_value(c, txn_etag(a, etag));
+    else
+        reply_number(c, a->version);
+}
+
 static void own_done(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
-    char etag[TXN_ETAG_BYTES_MAX];
-    if (e->err)
-        call_reply_err(call, e->err, e->why);
-    else if (!strcmp(c->name, OWN "etag"))
-        reply_value(c, txn_etag(&e->reply->attr, etag));
+    if (replaced_retries_read(call, e))
+        call_ask_node(call, call->node, &(struct kv_request){.op = KV_STAT}, own_done);
+    else if (call->node->type != KV_FILE && replaced_is_moot(call, e))
+        reply_version(c, &call->node->last);
+    else if (e->err)
+        replaced_fail(call, e->err, e->why);
     else
-        reply_number(c, e->reply->attr.version);
+        reply_version(c, &e->reply->attr);
 }
 
 static void get_own(struct xattr_call *c)
@@ -112,10 +128,22 @@ static bool needs_safe_list(const struct xattr_call *c, enum rgkv_err err)
 
 static void ask(struct xattr_call *c);
 
+/* True if a repeated change has missed its file, and nobody could see its effect: the store keeps no removed directory
+ * or symbolic link, and a removed file cannot expire. */
+static bool is_moot(const struct xattr_call *c, const struct client_effect *e)
+{
+    bool is_invisible = c->call.node->type != KV_FILE || lifetime_is_xattr(bytes_str(c->name));
+    return c->call.changes && is_invisible && replaced_is_moot(&c->call, e);
+}
+
 static void asked(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
-    if (held_retries_attr(call, e)) {
+    if (is_moot(c, e)) {
+        call_reply_errno(call, 0);
+        return;
+    }
+    if (held_retries_attr(call, e) || (call->changes ? replaced_retries(call, e) : replaced_retries_read(call, e))) {
         ask(c);
         return;
     }
@@ -130,7 +158,7 @@ static void asked(struct call *call, const struct client_effect *e)
     else if (e->err == RGKV_NOT_FOUND && kv_op_reads(c->op)) /* the attributes went with the file */
         reply_none(c);
     else if (e->err || !kv_op_reads(c->op))
-        call_reply_err(call, e->err, e->why);
+        replaced_fail(call, e->err, e->why);
     else if (c->op == KV_XATTR_LIST)
         xattr_reply_names(call, call->m->options->acl, privacy_lists_mark(call, &call->node->last), c->size, e->reply->data);
     else
