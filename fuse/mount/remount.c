@@ -17,16 +17,14 @@ static const struct flag {
     {"nosuid", NULL, ST_NOSUID, MS_NOSUID}, /* these two are never cleared: see rgkvfs(8) */
     {"nodev", NULL, ST_NODEV, MS_NODEV},
     {"noexec", "exec", ST_NOEXEC, MS_NOEXEC},
-    {"noatime", "atime", ST_NOATIME, MS_NOATIME},
     {"nodiratime", "diratime", ST_NODIRATIME, MS_NODIRATIME},
     {"sync", "async", ST_SYNCHRONOUS, MS_SYNCHRONOUS},
-    {"relatime", "norelatime", ST_RELATIME, MS_RELATIME},
 };
 
 /* A flag that the options do not name keeps its state. */
 static unsigned long flags_wanted(const struct options *o, const struct statvfs *now)
 {
-    unsigned long wanted = 0;
+    unsigned long wanted = MS_NOATIME; /* No option makes a read update the access time. */
     for (size_t i = 0; i < ARRAY_LEN(flags); i++) {
         int choice = options_choice(o, flags[i].set, flags[i].clear);
         if (choice > 0 || (!choice && now->f_flag & flags[i].has))

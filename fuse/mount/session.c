@@ -388,10 +388,14 @@ static void readable(uv_poll_t *poll, int status, int events)
  * By FUSE_HANDLE_KILLPRIV_V2, which libfuse has since 3.17, a kernel since 5.11 leaves setuid and setgid to us: else it asks for the mode before each
  * chown, and clears them in a step of its own.
  *
+ * FUSE_NO_EXPORT_SUPPORT makes Linux refuse file handles and NFS exports since 6.9. Every mount without -o nfs sets it,
+ * because an NFS server acknowledges changes that such a mount has only buffered.
+ *
  * FUSE_ALLOW_IDMAP allows idmapped bind mounts since 6.12, if the kernel checks the modes. Kernels take what they know. */
 
 #define INIT_EXT (1u << 30)                       /* there are flags2 */
 #define INIT2_DIRECT_IO_ALLOW_MMAP (1u << (36 - 32)) /* in flags2; kernel headers before 6.6 lack its name */
+#define INIT2_NO_EXPORT_SUPPORT (1u << (38 - 32))
 #define INIT2_ALLOW_IDMAP (1u << (40 - 32))
 
 static bool is_init_reply(const struct mount *m, const struct iovec *iov, int count)
@@ -410,6 +414,7 @@ static void init_says_more(const struct mount *m, struct fuse_init_out *o, size_
         return;
     o->flags |= INIT_EXT;
     o->flags2 |= INIT2_DIRECT_IO_ALLOW_MMAP | (m->options->idmap ? INIT2_ALLOW_IDMAP : 0);
+    o->flags2 |= m->options->nfs ? 0 : INIT2_NO_EXPORT_SUPPORT;
 }
 
 static ssize_t kernel_writev(int fd, struct iovec *iov, int count, void *userdata)
@@ -445,6 +450,7 @@ static struct fuse_session *fuse_new(struct mount *m)
             buf_put_u8(&list, '\\');
         buf_put_u8(&list, (uint8_t)*at);
     }
+    buf_printf(&list, ",noatime"); /* No read updates the access time. */
     buf_printf(&list, ",default_permissions%s%s%s%s", o->read_only ? ",ro" : "", o->allow_other ? ",allow_other" : "",
                o->debug ? ",debug" : "", o->kernel);
     buf_put_u8(&list, 0);

@@ -117,6 +117,12 @@ try_limit() {
     check_same "$name: a truncation frees the space" "$(stat -c %s "$m/$name/large")" 0
 }
 
+if printf '6.9\n%s\n' "$(uname -r)" | sort -VC; then
+    refuses_export() { exportfs -i -o "$export_options" "127.0.0.1:$m" 2>&1 | grep -q "does not support NFS export"; }
+    check "a mount without the option nfs is refused" refuses_export
+    exportfs -ua
+fi
+
 for kind in ${KINDS:-shared volume}; do
     for version in ${VERSIONS:-3 4.2}; do
         name=$kind-$version

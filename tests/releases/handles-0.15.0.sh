@@ -25,7 +25,7 @@ agree_to_upgrade "$work/node1"
 node_start 1
 check "the node gets the new format" wait_until 20 has_new_format 1
 for name in "${!options[@]}"; do
-    mount_start "$name" "${options[$name]}" || exit 1
+    mount_start "$name" "nfs,${options[$name]}" || exit 1
     check "$name: a new mount has the old handles" has_handles "$work/$name/tree" "$work/$name.saved"
     must "$rgkvfs" upgrade "$work/$name"
     check "$name: it keeps them through an upgrade in place" has_handles "$work/$name/tree" "$work/$name.saved"

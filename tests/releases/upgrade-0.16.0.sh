@@ -99,7 +99,9 @@ must wait_until 30 test -e "$work/write-done"
 check "the mount c is upgraded in place" wait_until 30 "$rgkvfs" upgrade "$work/c"
 check_same "it runs the new release" "$(cat "$work/c/.ctrl/version")" "$(cat "$work/b/.ctrl/version")"
 check_status 1 "it keeps the lock" flock -n "$work/b/held" true
-for name in b c; do check "the mount $name has the old handles" has_handles "$work/$name/tree" "$work/saved"; done
+mount_start d timeout=60,nfs || exit 1
+for name in c d; do check "the mount $name has the old handles" has_handles "$work/$name/tree" "$work/saved"; done
+mount_stop d
 : >"$work/release"
 check "the program's descriptor still works" wait "$holder"
 check_same "no write is lost" "$(cat "$work/a/held")" "new new new"

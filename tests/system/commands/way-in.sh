@@ -88,6 +88,8 @@ check "and writable again" remount rw,noexec
 check "so it is, too" touch "$work/a/greeting"
 check_same "the timeout stayed" "$(grep timeout "$c/mount/options")" "timeout 7"
 check "so did nosuid" grep -q "$work/a .*rw,nosuid,nodev,noexec" /proc/mounts
+must remount atime,relatime
+check "no remount promises access times" grep -q "$work/a .*,noatime" /proc/mounts
 
 # ---- slips on the command line ----
 said() { "${@:2}" 2>&1 | grep -q -- "$1"; }

@@ -34,7 +34,7 @@ has_both() { has_mount "$1" && has_node "$1"; }
 # ---- init, over the quick start ----
 
 on 1 mkdir /mnt/kv
-run 1 /mnt/kv || die "no private store"
+run 1 /mnt/kv -o nfs || die "no private store"
 on 1 sh -ec 'cd /mnt/kv; mkdir -m 750 d; seq 300000 >d/large; ln d/large d/hard; ln -s d/large link; echo x >".a b"
     chown 12:34 d/large; setfattr -n user.colour -v red d/large' || die "no files"
 describe() {
@@ -58,7 +58,9 @@ check "its mounts end with it" wait_until 60 only_the_node_runs
 check "init is killed after the copy" killed_at fsync 1 1 init /mnt/kv
 init_first
 check_same "the cluster has the files of the store" "$(describe 1)" "$files"
-check "the handles of the store open none of the copies" handles_on 1 stale /mnt/kv/tree "$work/handles"
+on 1 mkdir /mnt/export && run 1 10.0.0.1 /mnt/export -o nfs || die "no export"
+check "the handles of the store open none of the copies" handles_on 1 stale /mnt/export/tree "$work/handles"
+must on 1 umount /mnt/export
 check "the mount is that of the cluster" has_voters 1 1
 check_fails "no helping mount is left" on 1 grep rgkvfs-init /proc/mounts
 put 1 link newer

@@ -5,8 +5,9 @@
 limit 90
 one_group
 mkdir "$m/volume"
-mount_start ro ctrl=ro,allow_other && mount_start none ctrl=none,prefix=volume || exit 1
-ro=$work/ro none=$work/none
+# Only -o nfs has file handles on every kernel.
+mount_start ro ctrl=ro,allow_other,nfs && mount_start none ctrl=none,prefix=volume,nfs && mount_start full nfs || exit 1
+ro=$work/ro none=$work/none full=$work/full
 
 # by_handle FROM TO: takes a handle of the file FROM, and opens it for writing on the mount TO.
 by_handle() {
@@ -41,7 +42,7 @@ check "the log says why" grep -q "ctrl=ro" "$ro/.ctrl/error"
 for file in invite keys locks volumes; do check_errno EACCES "reading $file" cat "$ro/.ctrl/$file"; done
 check_errno EPERM "chmod" chmod 600 "$ro/.ctrl/invite"
 check_errno EROFS "a handle is no way around" by_handle "$ro/.ctrl/invite" "$ro"
-check "the same handle opens on an ordinary mount" by_handle "$m/.ctrl/invite" "$m"
+check "the same handle opens on an ordinary mount" by_handle "$full/.ctrl/invite" "$full"
 check "health can be read" says ok "$rgkvfs" health "$ro"
 check "the options show it" grep -qx "ctrl ro" "$ro/.ctrl/mount/options"
 check_fails "a command that writes is refused" "$rgkvfs" leave 101 "$ro"
@@ -53,10 +54,10 @@ check_errno ENOENT "there is no .ctrl" stat "$none/.ctrl"
 check_errno EPERM "the name cannot be a directory" mkdir "$none/.ctrl"
 check_errno EPERM "nor a file" writes "$none/.ctrl" x
 check_errno EPERM "nor the target of a rename" mv "$none/file" "$none/.ctrl"
-check_errno ESTALE "a handle from another mount opens nothing" by_handle "$m/.ctrl/invite" "$none"
+check_errno ESTALE "a handle from another mount opens nothing" by_handle "$full/.ctrl/invite" "$none"
 mkdir "$m/other" "$m/volume/deep" && touch "$m/other/file" "$m/volume/deep/file"
-check_errno ESTALE "nor does that of a file outside the prefix" by_handle "$m/other/file" "$none"
-check "but that of a file inside does" by_handle "$m/volume/deep/file" "$none"
+check_errno ESTALE "nor does that of a file outside the prefix" by_handle "$full/other/file" "$none"
+check "but that of a file inside does" by_handle "$full/volume/deep/file" "$none"
 check "a command names the option" says ctrl=none "$rgkvfs" status "$none"
 check "also inside the mount" says ctrl=none env -C "$none" "$rgkvfs" status
 alone() { unshare -m sh -c 'umount "$1" && shift && exec "$@"' - "$ro" "$@"; }

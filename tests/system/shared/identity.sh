@@ -8,7 +8,7 @@ mount_start a || exit 1
 mount_start b || exit 1
 join_all 101 || exit 1
 a=$work/a b=$work/b
-remount() { mount_stop "$1" && mount_start "$1"; }
+remount() { mount_stop "$1" && mount_start "$@"; }
 number() { stat -c %i "$1"; }
 
 # ---- numbers ----
@@ -90,9 +90,10 @@ else:
     assert f >= 0, os.strerror(ctypes.get_errno())
     print(os.listdir(f) if os.path.isdir("/proc/self/fd/%d" % f) else os.read(f, 99).decode(), end="")
 PY
+remount a nfs
 for f in flat d/below d/moved; do python3 "$work/handle.py" take "$a/$f" "$work/${f##*/}.handle"; done
 mv "$b/d/below" "$b/d/elsewhere"
-remount a
+remount a nfs
 check_same "a handle opens its file after a remount" \
     "$(python3 "$work/handle.py" open "$a" "$work/flat.handle")" $'x\ny'
 check_same "… also under another name" "$(python3 "$work/handle.py" open "$a" "$work/below.handle")" x

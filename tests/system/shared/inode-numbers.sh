@@ -100,9 +100,11 @@ def a_handle_opens_its_own_file_or_none(a, b):
         got = outcome(read_by, read(f"{saved}.{name}"))
         assert got in (name.encode(), "ESTALE"), f"{name}: {got}"
 PY
+# Since Linux 6.9 only -o nfs has handles. With that option, a file never has two inodes.
+option=$(printf '6.9\n%s\n' "$(uname -r)" | sort -VC && echo nfs || echo rw)
 for step in take open; do
-    mount_stop a && mount_start a
-    mount_stop invited && mount_start invited "key=$work/keys/guest"
+    mount_stop a && mount_start a "$option"
+    mount_stop invited && mount_start invited "$option,key=$work/keys/guest"
     check "handles, $step: across a remount none opens another file" \
         cases "$m" "$work/b" "$work/saved" $step <"$work/handles.py"
     check "handles, $step: … nor with an invited key" \

@@ -115,7 +115,8 @@ def a_moved_directory_can_be_renamed(a, b):
 def a_file_from_another_shard_is_another_inode_for_the_kernel(a, b):
     def handle(path):
         result = ctypes.create_string_buffer((64).to_bytes(4, sys.byteorder), 72)
-        checked(libc.name_to_handle_at(AT_FDCWD, path.encode(), result, ctypes.byref(ctypes.c_int()), 0))
+        only_to_compare = 0x200 if KERNEL >= (6, 9) else 0  # AT_HANDLE_FID
+        checked(libc.name_to_handle_at(AT_FDCWD, path.encode(), result, ctypes.byref(ctypes.c_int()), only_to_compare))
         return result.raw
     old, new = f"{top_in_group(101)}/f", f"{top_in_group(102)}/f"
     put(f"{top_b}/{old}")

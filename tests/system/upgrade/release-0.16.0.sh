@@ -13,7 +13,9 @@ for name in first second; do extents pattern $name >"$twin/$name"; done
 
 open_release 0.16.0
 check "the status still reports the recovery" wait_until 30 status_says "lost in a recovery by group 101"
-check_same "a file keeps its handle" "$(handles show "$m" greeting)" "$(xattr "$m/greeting" user.handle)"
+mount_start export nfs || exit 1
+check_same "a file keeps its handle" "$(handles show "$work/export" greeting)" "$(xattr "$m/greeting" user.handle)"
+mount_stop export
 check_extent_volume first second
 check_later_release
 done_testing

@@ -21,7 +21,7 @@ fill() {
     check "$1: the root keeps its handle" cmp "$work/$1".root{1,2}
 }
 
-fill_mount() { mount_start export "$3" && fill "$1" "$2" && mount_stop export; } # NAME ROUND OPTIONS
+fill_mount() { mount_start export "nfs,$3" && fill "$1" "$2" && mount_stop export; } # NAME ROUND OPTIONS
 
 # fill_store NAME ROUND OPTIONS: the same in a new private store.
 fill_store() {
@@ -52,14 +52,15 @@ done
 # ---- the same cluster ----
 
 saved=$work/saved
-must handles take "$m/db/tree" "$saved"
-mount_start export volume=db || exit 1
+mount_start all nfs || exit 1
+must handles take "$work/all/db/tree" "$saved"
+mount_start export nfs,volume=db || exit 1
 check "a volume's mount and a shared mount have the same handles" has_handles "$tree" "$saved"
 mount_stop export
 
 # check_stale WHAT OPTIONS
 check_stale() {
-    mount_start export "$2" || exit 1
+    mount_start export "nfs,$2" || exit 1
     check "the handles are stale in $1" handles stale "$tree" "$saved"
     mount_stop export
 }
@@ -76,12 +77,12 @@ mount_stop export
 volume rollback db@old
 check_stale "a volume whose rollback has recreated the files" volume=db
 
-mount_start export snapshot=db@old || exit 1
+mount_start export nfs,snapshot=db@old || exit 1
 must handles take "$tree" "$saved"
 mount_stop export
 check_stale "another mount of their snapshot" snapshot=db@old
 
-must handles take "$m/copy/tree" "$saved"
+must handles take "$work/all/copy/tree" "$saved"
 volume remove copy
 mount_start export volume=copy || exit 1
 make_tree "$tree"

@@ -17,7 +17,7 @@ done
 # try_mount DIRECTORY OPTIONS
 try_mount() {
     mkdir -p "$m/$1/tree"
-    mount_start export "hard,$2" || exit 1
+    mount_start export "hard,nfs,$2" || exit 1
     must handles make "$tree"
     must handles take "$tree" "$saved"
     must handles change "$tree"
@@ -27,7 +27,7 @@ try_mount() {
     forget
     check "$1: after an upgrade" handles check "$tree" "$saved"
     mount_stop export
-    mount_start export "hard,$2" || exit 1
+    mount_start export "hard,nfs,$2" || exit 1
     check "$1: after a remount" handles check "$tree" "$saved"
     check_same "$1: the writes through a handle are stored" "$(cat "$m/$1/tree/target/renamed2")" renamed+++
     mount_stop export
@@ -35,7 +35,7 @@ try_mount() {
     # The tree keeps its shard and its inode numbers.
     must python3 -c 'import os, sys; os.rename(*sys.argv[1:])' "$m/$1/tree" "$m/$1-outside"
     mkdir "$m/$1/tree"
-    mount_start export "hard,$2" || exit 1
+    mount_start export "hard,nfs,$2" || exit 1
     must handles make "$tree"
     check "$1: no handle leads out of the directory" handles stale "$tree" "$saved"
     mount_stop export
