@@ -158,12 +158,15 @@ static void check_fail(struct check *c, enum rgkv_err err)
     check_end(c);
 }
 
-/* sendfile and a mapping end at the kernel's size, and do not ask for a newer one. A short page lowers it. */
+bool kernel_uses_size(const struct handle *h) { return (h->flags & O_ACCMODE) != O_WRONLY || h->flags & O_APPEND; }
+
+/* sendfile and a mapping end at the kernel's size, and an append takes its position from that size. None of them asks
+ * for a newer one. A short page lowers it. */
 static bool must_raise_size(const struct check *c, const struct kv_attr *a)
 {
     const struct handle *h = c->h;
     bool writes_here = h->node->dirty || changed_only_here(&h->node->lineage, h->fresh.seen.version, a->version);
-    return c->tie != TIE_NONE && (h->flags & O_ACCMODE) != O_WRONLY && !(writes_here && version_is_shared(h)) &&
+    return c->tie != TIE_NONE && kernel_uses_size(h) && !(writes_here && version_is_shared(h)) &&
            a->size > MIN(h->fresh.seen.size, *inode_kernel_size(h->node, h->node_id));
 }
 

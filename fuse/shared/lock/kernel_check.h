@@ -18,6 +18,9 @@ void kernel_write_pages(const struct handle *h);
 /* The same for the mappings that other node ids than `id` have of the file. False: there is none. */
 MUST_USE bool kernel_write_other_pages(const struct inode *n, uint64_t id);
 
+/* True if the kernel uses its own size of the file for calls through this handle, without asking the mount. */
+bool kernel_uses_size(const struct handle *h);
+
 struct kernel_checks; /* Those of one lock; NULL at first. */
 
 /* What a file is to the program that has got the lock. */

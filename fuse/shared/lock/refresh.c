@@ -257,16 +257,13 @@ static void check_paged(struct kernel_checks **checks, struct mount *m, int tid,
     }
 }
 
-static bool is_readable(const struct handle *h)
-{
-    return (h->flags & O_ACCMODE) != O_WRONLY && !(h->flags & OPENED_BY_EXECVE);
-}
+static bool needs_size(const struct handle *h) { return kernel_uses_size(h) && !(h->flags & OPENED_BY_EXECVE); }
 
 /* The mount learns of a mapping or a sendfile only by its first page, and the kernel ends both at the size that it has.
  * The pages of other programs stay in their version until this one reads. */
 static bool may_get_pages(struct handle *h)
 {
-    return !h->released && is_readable(h) && (!h->fresh.prev || h->fresh.buffered) && !is_only_mapped(h) &&
+    return !h->released && needs_size(h) && (!h->fresh.prev || h->fresh.buffered) && !is_only_mapped(h) &&
            (version_is_shared(h) || !version_has_foreign_pages(h));
 }
 
@@ -303,7 +300,7 @@ static void check_unpaged(struct kernel_checks **checks, struct mount *m, long p
         struct handle *h = link->h;
         next = link->next;
         m->stats.lock_visits++;
-        if (!is_readable(h) || kernel_check_is_settled(h))
+        if (!needs_size(h) || kernel_check_is_settled(h))
             program_files_set(h, PROGRAM_SETTLED, PROGRAM_SETTLED);
         else if (may_get_pages(h) && !waits_to_be_mapped(h))
             kernel_check(checks, h, TIE_OWN, from_cluster);

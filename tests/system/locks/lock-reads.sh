@@ -111,6 +111,23 @@ def sizes(fd): return by_lseek(fd), by_fstat(fd), len(by_sendfile(fd)) + 1
 @case
 def the_size_follows(a, b): follows(a, b, None, through(sizes), lambda value: (len(value),) * 3)
 
+def append(fd):
+    os.write(fd, b"record")
+    return os.lseek(fd, 0, os.SEEK_CUR)
+
+@case
+def the_position_after_an_append_follows(a, b):
+    for n, (lock_name, flags) in enumerate((name, f) for name in ("data", "lock") for f in (os.O_WRONLY, os.O_RDWR)):
+        put(f"{a}/data{n}")
+        writers = [Program(f"{d}/{lock_name}{n}", flags | os.O_APPEND | os.O_CREAT) for d in (a, b)]
+        fds = [w.fd if lock_name == "data" else w.call(os.open, f"{d}/data{n}", flags | os.O_APPEND)
+               for w, d in zip(writers, (a, b))]
+        for turn in range(4):
+            writer = writers[turn % 2]
+            writer.must(flock, EX, True)
+            equal((lock_name, flags, writer.call(append, fds[turn % 2])), (lock_name, flags, 6 * (turn + 1)))
+            writer.must(flock, UN)
+
 def heir_follows(a, b, heir_of):
     """This process opens two files and brings their pages. heir_of(fd) gives another one, and its descriptor."""
     for flags in os.O_RDONLY, os.O_RDWR:
