@@ -11,7 +11,10 @@
  * not wait indefinitely. So after a conflict the mount polls the size for up to a second. If the file gets the size of
  * an LMDB lock file, the F_SETLK waits as above. If the file stays empty, the F_SETLK fails, and the mount checks the
  * shared lock that follows. That lock fails with EAGAIN if the file has become LMDB's, and no process on this mount has
- * initialized the file. The program must then open again. */
+ * initialized the file. The program must then open again.
+ *
+ * A symbolic link may lead to a lock file of any name. The F_SETLK on such a file fails at once, but the shared lock is
+ * checked in the same way. */
 #ifndef RGKV_FUSE_LMDB_H
 #define RGKV_FUSE_LMDB_H
 

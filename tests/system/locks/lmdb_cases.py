@@ -139,9 +139,14 @@ def the_commits_of_a_dead_mount_survive(a: str, b: str) -> None:
         start_holder(f"{a}/{name}").kill()
     holders = [start_holder(f"{b}/{name}") for name in names]
     waiters = {name: [waiter_for(f"{a}/{name}") for _ in range(2)] for name in names}
+    os.mkdir(f"{a}/linked")
+    os.symlink("../elsewhere", f"{a}/linked/lock.mdb")
+    holders.append(start_holder(f"{b}/linked"))
+    linked = waiter_for(f"{a}/linked")
     for holder in holders:
         equal(holder.do(commit, 3), 3)
     os.kill(int(sys.argv[3]), signal.SIGKILL)
+    equal((linked.result(), linked.do(open_environment, f"{a}/linked"), linked.do(commit, 1)), ("EAGAIN", None, 4))
     for name, pair in waiters.items():
         for total, waiter in enumerate(pair, 4):
             equal((name, waiter.result(), waiter.do(commit, 1)), (name, None, total))
