@@ -23,6 +23,7 @@ fuse/mount/handover/state.c
 fuse/mount/handover/nodes.c
     fuse/core/inode/inode.h inodes by_id by_name by_ino nshards old_at old_until gone
     fuse/core/inode/inode.h inode names cached_ctime_ns refs writeback_blocks handles dirty chain refused has_hold
+        mapping
     fuse/core/inode/inode.h alias n hh
     fuse/core/inode/inode.h name chain hash
     fuse/core/inode/inode.h inode_locks
@@ -100,6 +101,11 @@ fuse/shared/open/orphan.c
 fuse/shared/open/refused_pages.c
     fuse/shared/open/refused_pages.c refused_pages m
     fuse/shared/open/refused_pages.c refused_page
+fuse/shared/open/mapping.c
+    fuse/shared/open/mapping.h mapping from to size queue sender
+    fuse/shared/open/mapping.h map_lock got_page pages_wait call
+fuse/shared/open/page_sums.c
+    fuse/shared/open/page_sums.c sum_chunk
 fuse/core/call/root.c
     fuse/core/call/root.c root m sources view_version waiters missing
 fuse/virtual/control/control_file.c

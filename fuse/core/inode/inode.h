@@ -94,6 +94,7 @@ struct inode {                 /* small: the kernel may know millions */
     struct kept_pages kept_pages;
     struct orphan *orphan;     /* the contents of a removed file that was never stored (open/orphan.h); or NULL */
     struct refused_pages *refused; /* pages of a mapping that are not stored (open/refused_pages.h); or NULL */
+    struct mapping *mapping;   /* while a program may change its pages (open/mapping.h); or NULL */
     struct inode *chain[2];    /* in the same slot of by_id, by_ino */
 };
 

@@ -5,6 +5,7 @@
 #include "fuse/core/inode/creation.h"
 #include "fuse/shared/open/commit_timer.h"
 #include "fuse/shared/open/handle.h"
+#include "fuse/shared/open/mapping.h"
 #include "fuse/shared/open/refused_pages.h"
 
 /* ---- writes ---- */
@@ -239,6 +240,9 @@ void open_file_archive(struct archive *a, struct mount *m, struct handle *h)
         ARCHIVE_PART(a, 14, close_notice_archive, &h->notice);
     if (archive_is_loading(a) ? archive_has(a, 15) : n->refused && h == n->handles)
         ARCHIVE_PART(a, 15, refused_pages_archive, m, n);
+    archive_number(a, 19, n->mapping && n->mapping->lock.state == MAP_LOCK_HELD); /* 0.16.0 would never release it. */
+    if (archive_is_loading(a) ? archive_has(a, ARCHIVE_TAGS - 1) : n->mapping && h == n->handles)
+        ARCHIVE_PART(a, ARCHIVE_TAGS - 1, mapping_archive, n);
     held_archive(a, 20, h); /* The tags 20 and 21. */
     ARCHIVE_NUMBER(a, ARCHIVE_OPTIONAL, h->guard_ino);
     ARCHIVE_PART(a, ARCHIVE_OPTIONAL + 1, freshness_archive, h);

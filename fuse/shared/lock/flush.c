@@ -5,6 +5,7 @@
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/kernel_check.h"
 #include "fuse/shared/lock/lanes.h"
+#include "fuse/shared/lock/map_lock.h"
 #include "fuse/shared/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };
@@ -111,14 +112,26 @@ void lock_flush_note_holder(struct handle *locked, int tid)
 
 /* ---- the steps ---- */
 
+static void await_calls(struct lock_flush *f)
+{
+    f->step = FLUSH_CALLS;
+    f->last_call = f->call.m->last_call;
+    f->until_us = mount_now_us(f->call.m);
+}
+
 static void pages_written(struct call *c, enum rgkv_err err, const char *why)
 {
-    struct lock_flush *f = (struct lock_flush *)c;
-    if (err && !c->m->stopping)
+    if (!err)
+        map_locks_end_hand_over(c->m, c->node);
+    else if (!c->m->stopping)
         call_record(c, rgkv_err_errno(err), why);
-    f->step = FLUSH_CALLS;
-    f->last_call = c->m->last_call;
-    f->until_us = mount_now_us(c->m);
+    await_calls((struct lock_flush *)c);
+}
+
+/* False if the flush is only for the mount's own lock of a mapping (map_lock.h), which stands for no other file. */
+static bool may_be_for_program(const struct mount *m, const struct inode *n)
+{
+    return m->shared->refresh.locks && (!n || n->locks.used);
 }
 
 /* A locked file without its delegation has no pages that may be written. One of them may also be locked by a read that
@@ -164,10 +177,12 @@ void lock_flush_begin(struct mount *m, struct lock_flush **list, const struct lo
     if (n)
         call_node(&f->call, n);
     struct needed_lanes needed = {0};
-    if (!m->stopping && collect_pages(f, &needed))
-        lanes_send(m, &needed, &f->call, pages_written);
-    else
-        pages_written(&f->call, RGKV_OK, "");
+    if (m->stopping || !may_be_for_program(m, n) || !collect_pages(f, &needed)) {
+        await_calls(f);
+        return;
+    }
+    map_locks_begin_hand_over(m);
+    lanes_send(m, &needed, &f->call, pages_written);
 }
 
 /* A read of the locked file carries the claim's token. If the claim ended first, the file could go to a shard that does

@@ -46,13 +46,11 @@ bool direct_may_send(const struct call *c, const struct inode *n)
 
 bool direct_is_idle(const struct call *c, const struct inode *n) { return !bytes_in_flight(n); }
 
-void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, bool acknowledged,
-                 call_done *done)
+void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, call_done *done)
 {
     struct kv_request q = {.op = KV_PATCH,
                            .flags = KV_UNCLOSED | KV_BASE_BEFORE | (c->clears_suid ? KV_CLEAR_SUID : 0),
                            .asks_margin = true,
-                           .acknowledged = acknowledged,
                            .hold = h->hold.number,
                            .n_ranges = 1,
                            .ranges = &(struct kv_range){offset, (uint32_t)data.len},

@@ -26,8 +26,7 @@ bool direct_may_send(const struct call *c, const struct inode *n);
 bool direct_is_idle(const struct call *c, const struct inode *n); /* No write of the file is being written through. */
 
 /* Sends the Patch. `done` must call direct_replied first, and park_check last. */
-void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, bool acknowledged,
-                 call_done *done);
+void direct_send(struct handle *h, struct call *c, uint64_t offset, struct bytes data, call_done *done);
 void direct_replied(struct handle *h, struct call *c, size_t len, const struct client_effect *e);
 
 #endif

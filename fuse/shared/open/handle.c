@@ -2,6 +2,7 @@
 
 #include <utlist.h>
 
+#include "fuse/shared/open/mapping.h"
 #include "fuse/shared/open/refused_pages.h"
 
 /* With -o cache=S the kernel may still have attributes from before the open. */
@@ -97,6 +98,7 @@ static void handle_free(struct handle *h)
     dirty_release(h);
     DL_DELETE2(h->node->handles, h, node_prev, node_next);
     refused_pages_release(h->node);
+    mapping_release(h->m, h->node);
     if (!h->node->handles) {
         h->node->opened = 0;
         h->node->locks.has_pages = false; /* The next open drops them, unless they are current. */

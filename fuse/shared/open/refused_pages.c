@@ -1,6 +1,7 @@
 #include "fuse/shared/open/refused_pages.h"
 
 #include "base/hash_table.h"
+#include "fuse/shared/open/mapping.h"
 
 #define PAGE_BYTES 4096u /* The kernel's pages are multiples of this. */
 #define ERRNO_LIMIT 512  /* The kernel rejects a reply with this errno or a larger one. */
@@ -107,6 +108,7 @@ void refused_pages_zeroed(struct inode *n, uint64_t from, uint64_t to)
 {
     struct refused_pages *r = n->refused;
     struct refused_page *p, *next;
+    mapping_note_change(n, from, to);
     if (!r)
         return;
     HASH_ITER(hh, r->pages, p, next)

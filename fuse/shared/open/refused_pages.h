@@ -16,7 +16,7 @@
 void refused_pages_add(struct mount *m, struct inode *n, uint64_t offset, struct bytes data, int number);
 /* A write or a write-back has succeeded. */
 void refused_pages_written(struct inode *n, uint64_t offset, struct bytes data);
-/* A hole was punched. For a truncation, `to` is UINT64_MAX. */
+/* A hole was punched. For a truncation, `to` is UINT64_MAX. This also calls mapping_note_change. */
 void refused_pages_zeroed(struct inode *n, uint64_t from, uint64_t to);
 /* After a lock, another mount may have changed the file. If the next read finds a new version, it drops the copies. */
 void refused_pages_follow_lock(struct inode *n);

@@ -8,6 +8,7 @@
  *   ops_xattr.c  extended attributes
  *   ops_file.c   open, create, flush, fsync, release
  *   ops_read.c, ops_write.c  read, lseek, write (for io_uring: ops_uring.h)
+ *   ops_pages.c  the write-back of mappings
  *   ops_fallocate.c  fallocate
  *   ops_copy.c   copies of whole files
  *   ops_lock.c   fcntl and flock locks

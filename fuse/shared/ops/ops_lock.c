@@ -4,6 +4,7 @@
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/flush.h"
+#include "fuse/shared/lock/map_lock.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/lock/report.h"
 #include "fuse/shared/lock/sqlite.h"
@@ -237,6 +238,7 @@ static enum rgkv_err address(const struct request *r, struct key *room, struct l
     *ret_q = (struct lock_call){.kind = r->kind, .file = lock_file_of(r->h->node), .want = r->want};
     if (unlocks(r))
         return RGKV_OK;
+    map_lock_give_up(r->h->m, r->h->node);
     enum rgkv_err err = lock_file_address(r->h->m, r->h->node, room, ret_q);
     if (r->opens_lmdb)
         ret_q->mapped = ret_q->shared_fallback = true;

@@ -4,11 +4,13 @@
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/lanes.h"
+#include "fuse/shared/lock/map_lock.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/lock/report.h"
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/open/kept_pages.h"
 #include "fuse/shared/open/lineage.h"
+#include "fuse/shared/open/mapping.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/read_rule.h"
 #include "fuse/shared/open/refused_pages.h"
@@ -75,6 +77,8 @@ static void reply(struct read_call *c, struct bytes data)
         kept_pages_read(c->h);
     if (c->first_page && p->set)
         c->h->fresh.seen = (struct file_state){p->version, p->size, p->ctime_ns};
+    if (c->of_page)
+        mapping_note_read(c->h, c->offset, c->size, data);
     c->call.m->stats.read_bytes += data.len;
     if (c->of_page && c->h->node->refused && version_is_shared(c->h))
         reply_with_refused_pages(c, data);
@@ -448,6 +452,29 @@ static void map_begin(struct read_call *c, enum lock_call_kind kind, lock_then *
         then(&c->call, &r);
 }
 
+static void map_admitted(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct read_call *c = (struct read_call *)call;
+    if (err)
+        call_reply_err(call, err, why);
+    else if (map_lock_is_refused(call->node))
+        call_refuse_errno(call, ENOLCK,
+                          "a file cannot be mapped through a writable descriptor while another mount maps and "
+                          "changes it");
+    else if (needs_delegation(c))
+        map_begin(c, LOCK_CALL_MAP, delegated);
+    else
+        read_begin(call, RGKV_OK, "");
+}
+
+static void map_stored(struct call *call, enum rgkv_err err, const char *why)
+{
+    if (err)
+        read_settled(call, err, why);
+    else
+        map_lock_await(((struct read_call *)call)->h, call, map_admitted);
+}
+
 static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct read_call *c = call_begin(mount_of(req), req, "read", sizeof *c);
@@ -465,8 +492,10 @@ static void read_in_turn(fuse_req_t req, size_t size, off_t off, struct fuse_fil
         refresh_note_pages(c->h);
     if (maps)
         handle_note_mapped(c->h);
-    if (maps && needs_delegation(c))
-        map_begin(c, LOCK_CALL_MAP, delegated);
+    if (maps && !c->h->node->ino) /* Only a stored file can be locked. */
+        commit_own(c->h, &c->call, map_stored);
+    else if (maps)
+        map_stored(&c->call, RGKV_OK, "");
     else
         read_begin(&c->call, RGKV_OK, "");
 }

@@ -3,10 +3,13 @@
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/lanes.h"
+#include "fuse/shared/lock/map_lock.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/open/handle.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/ops/ops_uring.h"
+#include "fuse/shared/ops/write_call.h"
+#include "fuse/shared/open/mapping.h"
 #include "fuse/shared/open/orphan.h"
 #include "fuse/shared/open/race.h"
 #include "fuse/shared/open/refused_pages.h"
@@ -18,27 +21,12 @@
 #include "fuse/shared/open/siblings.h"
 #include "fuse/shared/open/unfinished.h"
 
-struct write_call {
-    struct call call;              /* node: the file */
-    struct handle *h;
-    uint64_t offset;
-    struct buf data;               /* a copy, since the write may have to wait */
-    bool of_map;                   /* the kernel's pages of a map, whatever the file was opened with */
-    bool at_end;                   /* O_APPEND as it is by now, for fcntl(2) sets and clears it */
-    bool synchronous;              /* O_SYNC, O_DSYNC, RWF_SYNC, RWF_DSYNC or a mount with -o sync */
-    bool direct;                   /* O_DIRECT */
-    bool alone;                    /* it gets a request of its own, and bypasses the write buffer */
-    bool probed;                   /* it has asked for a margin */
-    bool fits;                     /* a margin covers it, so it may return before the store has it */
-    enum rgkv_err refusal;         /* its error, while the kernel drops its pages */
-};
-
 static void write_release(struct call *call)
 {
     struct write_call *c = (struct write_call *)call;
     if (!c->of_map)
         failed_direct_write_ends(&c->h->failed_direct, c->offset + c->data.len, c->direct || c->h->uring.written, call->number != 0);
-    else if (call->number == EIO && c->h->node->write_loss != RGKV_IO) /* Another mount has the lock, so no copy is kept. */
+    else if (call->number == EIO && c->h->node->write_loss != RGKV_IO) /* Another mount prevails, so no copy is kept. */
         commit_note_loss(c->h->node, RGKV_FENCED);
     else if (call->number)
         refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);
@@ -71,6 +59,8 @@ static void write_reply(struct write_call *c)
     uint64_t *kernel_size = inode_kernel_size(c->h->node, c->h->node_id);
     *kernel_size = MAX(*kernel_size, c->offset + c->data.len);
     c->call.m->stats.write_bytes += c->data.len;
+    if (!c->of_map)
+        mapping_note_change(c->h->node, c->offset, c->offset + c->data.len);
     if (!appends(c))
         refused_pages_written(c->h->node, c->offset, data_of(c));
     call_reply_write(&c->call, c->data.len);
@@ -202,7 +192,7 @@ static void write_through(struct call *call, enum rgkv_err err, const char *why)
     else if (call->node->orphan)
         write_orphan(c);
     else
-        direct_send(c->h, call, c->offset, data_of(c), c->of_map, write_through_done);
+        direct_send(c->h, call, c->offset, data_of(c), write_through_done);
 }
 
 /* True if a short write may be buffered. That is not so in a visible new value of a program that uses locks, not even
@@ -220,14 +210,13 @@ static bool defers_short_write(struct handle *h)
     return !(is_visible_value && refresh_opener_uses_locks(h));
 }
 
-/* True if the write must wait for its commit. The pages of a mapping do, because the program may sync or read them
- * through another descriptor than the kernel has chosen. */
+/* True if the write must wait for its commit. */
 static bool commits_at_once(const struct write_call *c, bool is_short)
 {
     struct handle *h = c->h;
     bool is_behind_unanswered = handle_has_pending(h) && h->pending.unanswered;
     bool contends = handle_contends(h) && !handle_hides_value(h) && h->hold.state != HOLD_OPEN;
-    return c->synchronous || h->m->options->commit == COMMIT_WRITE || appends(c) || c->of_map || contends ||
+    return c->synchronous || h->m->options->commit == COMMIT_WRITE || appends(c) || contends ||
            (is_short && !defers_short_write(h)) || is_behind_unanswered;
 }
 
@@ -358,6 +347,19 @@ static void write_orphan(struct write_call *c)
         write_reply(c);
 }
 
+/* Stores the pages of a mapping. The kernel's size includes the buffered writes, so those are committed first. */
+static void write_pages(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct write_call *c = (struct write_call *)call;
+    struct handle *earlier = handle_unpublished(call->node, call);
+    if (err)
+        write_ended(call, err, why);
+    else if (earlier)
+        commit_settle(earlier, call, write_pages);
+    else
+        write_back_pages(c, write_ended);
+}
+
 /* Chooses the path of a write. A write that has waited for another commit begins here again. */
 static void write_begin(struct call *call, enum rgkv_err err, const char *why)
 {
@@ -380,6 +382,8 @@ static void write_begin(struct call *call, enum rgkv_err err, const char *why)
         write_orphan(c);
     else if (unfinished_precedes_change(h, appends(c), call, write_begin))
         return;
+    else if (c->of_map)
+        commit_own(h, call, write_pages);
     else if (!appends(c) && (c->alone || (c->direct && direct_writes_through(h, c->offset, c->data.len))))
         commit_own(h, &c->call, write_through);
     else if (follows_value(c))
@@ -399,10 +403,13 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     struct write_call *c = write_new(req, fi, off);
     buf_put(&c->data, bytes_of(buf, size));
     c->of_map = fi->writepage;
-    if (c->of_map)
+    if (c->of_map) {
         handle_note_mapped(c->h);
-    else
+    } else {
         failed_direct_write_begins(&c->h->failed_direct, c->offset, size);
+        mapping_note_change(c->h->node, c->offset, c->offset + size);
+    }
+    map_lock_note_change(c->h);
     if (c->of_map || c->h->fresh.buffered) /* Without direct I/O the write also fills pages. */
         refresh_note_pages(c->h);
     c->direct = fi->flags & O_DIRECT && !c->of_map;

@@ -1,0 +1,261 @@
+#include "fuse/shared/lock/map_lock.h"
+
+#include "fuse/core/call/later.h"
+#include "fuse/core/call/park.h"
+#include "fuse/core/call/sleep.h"
+#include "fuse/shared/lock/driver.h"
+#include "fuse/shared/lock/lanes.h"
+#include "fuse/shared/lock/refresh.h"
+
+#define WAIT_MS 10000u /* The locks of a dead mount pass on within this time. */
+#define PAUSE_MS 125u
+#define PAUSES_MAX 8u
+
+struct map_lock_call {
+    struct call call; /* node: the file */
+    uint64_t node_id; /* The pages are those of this id. */
+    uint32_t pid;
+    struct later *limit;
+    unsigned pauses, next_chunk, n_chunks;
+};
+
+static struct lock_file file_of(const struct inode *n) { return (struct lock_file){.id = n->ino}; }
+
+/* False where the lock is needless or harmful. A lock in the cluster's root would prevent the file's rename. With
+ * -o cache=S, pages also serve read(2), so they are no sign of a mapping. */
+static bool needs_lock(const struct handle *h)
+{
+    const struct inode *n = h->node, *dir = inode_parent(n);
+    return n->ino && !n->locks.used && !inode_removed_here(n) && dir && !inode_is_top(dir) &&
+           h->m->options->cache_s == 0 && !h->m->options->locks_local && !h->m->stopping;
+}
+
+/* Returns the lock for which the call works, or NULL if that lock was given up meanwhile. */
+static struct map_lock *lock_of(const struct call *c)
+{
+    struct mapping *mapping = c->node->mapping;
+    return mapping && mapping->lock.call == c ? &mapping->lock : NULL;
+}
+
+static void unlock(struct mount *m, const struct inode *n)
+{
+    locker_closed(m->locker, file_of(n), MAP_LOCK_OWNER, mount_boot_us());
+}
+
+/* Ends the call, and leaves its lock in `state`. A grant may arrive after the lock was given up, and is then undone. */
+static void finish(struct call *c, enum map_lock_state state)
+{
+    struct mount *m = c->m;
+    struct map_lock *l = lock_of(c);
+    struct later *limit = ((struct map_lock_call *)c)->limit;
+    if (l) {
+        l->state = state;
+        l->call = NULL;
+    }
+    state = c->node->mapping ? c->node->mapping->lock.state : MAP_LOCK_FREE;
+    if (state == MAP_LOCK_FREE || state == MAP_LOCK_WAIVED)
+        unlock(m, c->node);
+    if (limit)
+        later_forget(limit);
+    call_end(c);
+    park_check(m);
+}
+
+/* ---- the search for a changed page ---- */
+
+/* Makes the kernel drop one chunk of pages after another, until it writes one back. It writes such pages singly, so a
+ * notification for the whole file could take minutes. */
+static void probe(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct map_lock_call *c = (struct map_lock_call *)call;
+    const struct map_lock *l = lock_of(call);
+    struct notifier *lane = lane_notifier(call->m, call->node);
+    if (!l || l->changed || err || !lane) {
+        finish(call, MAP_LOCK_HELD);
+        return;
+    }
+    const struct page_sums *sums = &call->node->mapping->sums;
+    unsigned n_chunks = page_sums_chunk_count(sums);
+    bool pages_arrive = !n_chunks || n_chunks != c->n_chunks;
+    if (!c->next_chunk && pages_arrive && c->pauses++ < PAUSES_MAX) { /* The program needs time to use them. */
+        c->n_chunks = n_chunks;
+        call_sleep(call, PAUSE_MS, probe);
+        return;
+    }
+    if (c->next_chunk == c->n_chunks) {
+        finish(call, MAP_LOCK_WAIVED);
+        return;
+    }
+    notifier_drop_range(lane, c->node_id, page_sums_chunk_offset(sums, c->next_chunk++), SUM_CHUNK_BYTES);
+    notifier_send(lane, call, probe);
+}
+
+/* ---- asking for the lock ---- */
+
+static void ask(struct call *call, enum lock_call_kind kind, lock_then *then)
+{
+    const struct lock want = {.range = {LOCK_BYTE_LAST, LOCK_BYTE_LAST, LOCK_EXCLUSIVE},
+                              .owner = MAP_LOCK_OWNER,
+                              .pid = ((struct map_lock_call *)call)->pid};
+    struct kv_request address = {.op = KV_LOCK};
+    struct key room;
+    struct lock_result r = {.err = ESTALE};
+    struct lock_wait *w = NULL;
+    if (!call->m->stopping && !tree_address(call->node, &room, &address)) {
+        struct lock_call q = {.kind = kind, .file = file_of(call->node), .key = address.key, .want = want};
+        w = lock_driver_call(call->m, &q, &r);
+    }
+    if (w)
+        lock_driver_wait(w, call, then);
+    else
+        then(call, &r);
+}
+
+/* Takes the result of the last request. Only the end of the wait refuses the pages. After other errors they are
+ * served without the lock, and a write-back still undoes nothing. */
+static void answered(struct call *call, const struct lock_result *r)
+{
+    struct map_lock_call *c = (struct map_lock_call *)call;
+    struct mount *m = call->m;
+    struct map_lock *l = lock_of(call);
+    if (!l || r->err) {
+        finish(call, l && l->pages_wait && r->err == EINTR ? MAP_LOCK_FREE : MAP_LOCK_WAIVED);
+    } else if (l->changed) {
+        finish(call, MAP_LOCK_HELD);
+    } else {
+        if (c->limit)
+            later_forget(c->limit);
+        c->limit = NULL;
+        l->state = MAP_LOCK_HELD;
+        call_sleep(call, PAUSE_MS, probe);
+        park_check(m);
+    }
+}
+
+/* A program's lock on the whole file covers the last byte, too. It is no reason to refuse a page. */
+static void tested(struct call *call, const struct lock_result *r)
+{
+    struct lock_range conflict = r->conflict.range;
+    if (!lock_of(call) || r->err)
+        answered(call, r);
+    else if (conflict.type != LOCK_NONE && conflict.first != LOCK_BYTE_LAST)
+        finish(call, MAP_LOCK_WAIVED);
+    else if (!((struct map_lock_call *)call)->limit)
+        answered(call, &(struct lock_result){.err = EINTR});
+    else
+        ask(call, LOCK_CALL_WAIT, answered);
+}
+
+static void tried(struct call *call, const struct lock_result *r)
+{
+    if (lock_of(call) && r->err == EAGAIN)
+        ask(call, LOCK_CALL_TEST, tested);
+    else
+        answered(call, r);
+}
+
+static void lose_patience(struct call *call)
+{
+    ((struct map_lock_call *)call)->limit = NULL;
+    call_cancel(call);
+}
+
+static void begin_asking(struct handle *h, struct map_lock *l)
+{
+    struct map_lock_call *c = call_begin(h->m, NULL, "lock", sizeof *c);
+    call_node(&c->call, h->node);
+    c->call.by_design = true;
+    c->node_id = h->node_id;
+    c->pid = (uint32_t)h->users.opener;
+    c->limit = later(&c->call, WAIT_MS, lose_patience);
+    l->pages_wait = l->state == MAP_LOCK_FREE;
+    l->state = MAP_LOCK_ASKING;
+    l->call = &c->call;
+    ask(&c->call, LOCK_CALL_TRY, tried);
+}
+
+static bool is_decided(const struct call *c, const struct inode *n)
+{
+    return n->mapping->lock.state != MAP_LOCK_ASKING || !n->mapping->lock.pages_wait;
+}
+
+void map_lock_await(struct handle *h, struct call *c, call_then *then)
+{
+    struct map_lock *l = &mapping_of(h->node)->lock;
+    l->got_page = true;
+    if (l->state == MAP_LOCK_FREE && needs_lock(h)) {
+        l->changed = h->is_creator || h->flags & O_TRUNC;
+        begin_asking(h, l);
+    } else if (l->state == MAP_LOCK_FREE) {
+        l->state = MAP_LOCK_WAIVED;
+    }
+    park(c, h->node, is_decided, then);
+}
+
+bool map_lock_is_refused(const struct inode *n) { return n->mapping->lock.state == MAP_LOCK_FREE; }
+
+void map_lock_note_change(struct handle *h)
+{
+    struct map_lock *l = h->node->mapping ? &h->node->mapping->lock : NULL;
+    if (!l)
+        return;
+    l->changed = true;
+    if (l->state == MAP_LOCK_WAIVED && needs_lock(h))
+        begin_asking(h, l);
+}
+
+/* ---- giving it up ---- */
+
+/* The caller may be in the middle of anything, so the lock's call only loses its task here, and ends later. */
+static void give_up(struct mount *m, struct inode *n, enum map_lock_state state)
+{
+    struct map_lock *l = &n->mapping->lock;
+    struct map_lock_call *c = (struct map_lock_call *)l->call;
+    if (l->state == MAP_LOCK_HELD)
+        unlock(m, n);
+    if (c && c->limit) {
+        later_forget(c->limit);
+        c->limit = later(&c->call, 0, lose_patience);
+    }
+    l->state = state;
+    l->call = NULL;
+}
+
+void map_lock_give_up(struct mount *m, struct inode *n)
+{
+    if (n->mapping)
+        give_up(m, n, MAP_LOCK_WAIVED);
+}
+
+void map_locks_begin_hand_over(struct mount *m)
+{
+    for (const struct handle *h = m->shared->mapped; h; h = h->mapped_next)
+        if (h->node->mapping)
+            h->node->mapping->lock.got_page = false;
+}
+
+/* Returns the file's top-level directory, or the highest directory that the mount knows above the file. */
+static const struct inode *top_of(const struct inode *n)
+{
+    const struct inode *dir = inode_parent(n);
+    while (dir && inode_parent(dir) && !inode_is_top(inode_parent(dir)))
+        dir = inode_parent(dir);
+    return dir;
+}
+
+/* True if the program's lock on `locked` may stand for the mapping. */
+static bool may_guard(const struct inode *locked, struct handle *h)
+{
+    const struct inode *top = locked ? top_of(locked) : NULL;
+    return (top && inode_below(h->node, top)) || refresh_opener_uses_locks(h);
+}
+
+/* A program that has requested a page meanwhile still uses its mapping, and keeps the lock. */
+void map_locks_end_hand_over(struct mount *m, const struct inode *locked)
+{
+    for (struct handle *h = m->shared->mapped; h; h = h->mapped_next) {
+        const struct map_lock *l = h->node->mapping ? &h->node->mapping->lock : NULL;
+        if (l && !l->got_page && l->state != MAP_LOCK_WAIVED && is_decided(NULL, h->node) && may_guard(locked, h))
+            give_up(m, h->node, MAP_LOCK_FREE);
+    }
+}
