@@ -16,6 +16,7 @@
 
 #define RUN_ROWS_BEFORE_JUMP 64u /* A jump costs about as much as this many rows. */
 #define RUN_ROW_BYTES 4096u      /* This many bytes of a value count as one more row. */
+#define REPEATS_MAX 4u           /* Of one step, until two results agree. */
 
 static struct bytes key_of(const rocksdb_iterator_t *i)
 {
@@ -84,20 +85,33 @@ static bool row_is_hidden(const struct shadow_iter *sh, struct table_rocks_error
 
 /* ---- jumps ---- */
 
-/* True if a new iterator finds no row from `from` up to the main iterator's row, and reads no block from a file for
- * that. An unreadable block never gets into the cache, so the new iterator has then met no unreadable block. */
+#ifdef ROCKSDB_KEEPS_READ_ERRORS
+static uint64_t open_ns(void) { return 0; }
+#else
+/* The beginning of rocksdb::IOStatsContext, in the releases that need a shadow. The C API has no access to it. */
+struct io_counters {
+    uint64_t thread_pool_id, bytes_written, bytes_read, open_ns;
+};
+extern const struct io_counters *io_counters_of_thread(void) __asm__("_ZN7rocksdb19get_iostats_contextEv");
+
+/* Returns the time that this thread has spent in RocksDB's opens of files, while timers were enabled. */
+static uint64_t open_ns(void) { return io_counters_of_thread()->open_ns; }
+#endif
+
+/* True if a new iterator finds no row from `from` up to the main iterator's row, and neither opens a file nor reads a
+ * block for that. An unreadable block or file never gets into a cache, so the new iterator has then met no error. */
 static bool cache_shows_no_row(const struct shadow_iter *sh, struct bytes from, const rocksdb_iterator_t *main_iter)
 {
     rocksdb_readoptions_t *read = options_new(sh);
     rocksdb_iterator_t *i = rocksdb_create_iterator(sh->db, read);
     rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create();
-    uint64_t reads = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count);
+    uint64_t reads = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count), opens_ns = open_ns();
 
-    rocksdb_set_perf_level(rocksdb_enable_count);
+    rocksdb_set_perf_level(rocksdb_enable_time_except_for_mutex);
     seek(i, from);
     table_rocks_count_nothing();
-    bool none = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count) == reads && !has_failed(i) &&
-                !is_before(i, main_iter);
+    bool none = rocksdb_perfcontext_metric(counters, rocksdb_block_read_count) == reads && open_ns() == opens_ns &&
+                !has_failed(i) && !is_before(i, main_iter);
 
     rocksdb_perfcontext_destroy(counters);
     rocksdb_iter_destroy(i);
@@ -105,9 +119,7 @@ static bool cache_shows_no_row(const struct shadow_iter *sh, struct bytes from, 
     return none;
 }
 
-/* True if the last row of the run is really deleted. A file with an unreadable footer fails without a block read, so
- * cache_shows_no_row() misses it. The rows lost from its level reach up to the next range deletion, so this check finds
- * them unless the run ends with such a deletion. Moves the shadow. */
+/* Moves the shadow to the last row of the run. True if a lookup confirms that this row is deleted. */
 static bool run_ends_hidden(struct shadow_iter *sh, const rocksdb_iterator_t *main_iter)
 {
     if (rocksdb_iter_valid(main_iter)) {
@@ -171,8 +183,8 @@ static bool leave_hidden_row(struct shadow_iter *sh, rocksdb_iterator_t *main_it
     return true;
 }
 
-/* Only with a snapshot do both iterators have the same rows. Scans of snapshots do not fill the cache, so each iterator
- * reads for itself, and the disk may fail for the main one alone. */
+/* Moves the shadow up to the main iterator's row. With a snapshot, a lookup proves that each row on the way is
+ * deleted. Scans of snapshots do not fill the cache, so the disk may fail for the main iterator alone. */
 static void catch_up(struct shadow_iter *sh, rocksdb_iterator_t *main_iter)
 {
     for (uint64_t rows = 0, jump_at = RUN_ROWS_BEFORE_JUMP; is_before(sh->iter, main_iter);) {
@@ -187,20 +199,75 @@ static void catch_up(struct shadow_iter *sh, rocksdb_iterator_t *main_iter)
         if (rocksdb_iter_valid(sh->iter) && !leave_hidden_row(sh, main_iter))
             return;
     }
-    if (!sh->snapshot || !rocksdb_iter_valid(main_iter))
+}
+
+/* True if both iterators have the same row, or have both ended. */
+static bool agree(const rocksdb_iterator_t *a, const rocksdb_iterator_t *b)
+{
+    if (!rocksdb_iter_valid(a) || !rocksdb_iter_valid(b))
+        return rocksdb_iter_valid(a) == rocksdb_iter_valid(b);
+    const struct bytes x = value_of(a), y = value_of(b); /* Mostly both point into the same cached block. */
+    return bytes_eq(key_of(a), key_of(b)) && x.len == y.len && (x.data == y.data || bytes_eq(x, y));
+}
+
+static bool has_error(const struct shadow_iter *sh, const rocksdb_iterator_t *main_iter)
+{
+    return sh->error.err || (!rocksdb_iter_valid(sh->iter) && has_failed(sh->iter)) ||
+           (!rocksdb_iter_valid(main_iter) && has_failed(main_iter));
+}
+
+/* Sets `row` to bytes that identify the iterator's row, or its end. */
+static void row_note(const rocksdb_iterator_t *i, struct buf *row)
+{
+    buf_clear(row);
+    if (!rocksdb_iter_valid(i))
         return;
-    if (is_before(main_iter, sh->iter) || !bytes_eq(value_of(sh->iter), value_of(main_iter)))
+    buf_put_le64(row, key_of(i).len);
+    buf_put(row, key_of(i));
+    buf_put(row, value_of(i));
+}
+
+/* Confirms a step after which the iterators disagree, in a scan without a snapshot. A lookup proves nothing there,
+ * because the row may have been written since. Instead the shadow reads the blocks of the step, which puts them into
+ * the cache or fails. The main iterator then repeats the step, until it finds the same row twice in a row. */
+static void repeat_step(struct shadow_iter *sh, rocksdb_iterator_t *main_iter)
+{
+    struct buf from = {0}, before = {0}, after = {0};
+    bool is_confirmed = false;
+    buf_put(&from, key_of(is_before(sh->iter, main_iter) ? sh->iter : main_iter));
+    for (unsigned i = 0; i < REPEATS_MAX && !is_confirmed; i++) {
+        if (i)
+            seek(sh->iter, buf_bytes(&from));
+        row_note(main_iter, &before);
+        catch_up(sh, main_iter);
+        if (has_error(sh, main_iter))
+            break;
+        seek(main_iter, buf_bytes(&from));
+        row_note(main_iter, &after);
+        is_confirmed = bytes_eq(buf_bytes(&before), buf_bytes(&after));
+    }
+    if (!is_confirmed && !has_error(sh, main_iter))
         sh->error = lost_error;
+    buf_release(&from);
+    buf_release(&before);
+    buf_release(&after);
 }
 
 bool shadow_iter_confirms(struct shadow_iter *sh, rocksdb_iterator_t *main_iter)
 {
     if (!sh->iter)
         return true;
-    if (!rocksdb_iter_valid(main_iter) && has_failed(main_iter))
+    if (has_error(sh, main_iter))
         return false;
-    catch_up(sh, main_iter);
-    return !sh->error.err && (rocksdb_iter_valid(sh->iter) || !has_failed(sh->iter));
+    if (sh->snapshot) {
+        catch_up(sh, main_iter);
+        if (!has_error(sh, main_iter) && !agree(sh->iter, main_iter))
+            sh->error = lost_error;
+    } else if (!agree(sh->iter, main_iter)) {
+        repeat_step(sh, main_iter);
+    }
+    sh->is_ahead = is_before(main_iter, sh->iter);
+    return !has_error(sh, main_iter);
 }
 
 void shadow_iter_seek(struct shadow_iter *sh, struct bytes from)
@@ -212,7 +279,7 @@ void shadow_iter_seek(struct shadow_iter *sh, struct bytes from)
 
 void shadow_iter_next(struct shadow_iter *sh)
 {
-    if (sh->iter && rocksdb_iter_valid(sh->iter))
+    if (sh->iter && rocksdb_iter_valid(sh->iter) && !sh->is_ahead)
         rocksdb_iter_next(sh->iter);
 }
 

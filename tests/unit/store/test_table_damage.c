@@ -331,20 +331,55 @@ static void a_scan_fails_at_a_file_that_cannot_be_opened(void **state)
     }
 }
 
-static void a_read_that_fails_only_once_takes_no_row_from_the_scan_of_a_snapshot(void **state)
+static void a_scan_fails_at_a_file_that_cannot_be_opened_between_two_deleted_ranges(void **state)
+{
+    const unsigned files = 200, rows = ROWS / files, damaged = 160;
+    struct file f;
+    for (unsigned i = 0; i < files; i++)
+        ingest(i * rows, (i + 1) * rows, 1);
+    file_find(damaged, &f);
+    delete_range(1, damaged * rows - 1);
+    delete_row(damaged * rows - 1);
+    delete_range((damaged + 1) * rows, ROWS);
+    assert_int_equal(scan_in_each_way(), 0);
+    flip_bit(&f, f.bytes - FOOTER_BYTES);
+    assert_int_equal(reopen(), RGKV_OK);
+    assert_int_equal(scan_in_each_way(), WAYS);
+}
+
+static enum rgkv_err scan_newest(struct bytes from, struct bytes to) { return scan(table_iter(t, NULL, from, to), 0); }
+
+static void scan_with_each_read_failing(enum rgkv_err (*scan_range)(struct bytes from, struct bytes to))
 {
     unsigned failed = 0;
-    ingest_level(1);
-    ingest(10, 3 * FILE_ROWS + 10, 2);
-    delete_ranges();
     for (uint64_t n = 1; failing_read <= reads; n++) {
         assert_int_equal(reopen(), RGKV_OK);
         failing_read = reads + n;
-        enum rgkv_err err = scan_snapshot(bytes_str("k"), bytes_str("l"));
+        enum rgkv_err err = scan_range(bytes_str("k"), bytes_str("l"));
         assert_true(err == RGKV_OK || err == RGKV_IO);
         failed += err != RGKV_OK;
     }
     assert_true(failed > FILES);
+}
+
+static void a_read_that_fails_only_once_takes_no_row_from_the_scan_of_a_snapshot(void **state)
+{
+    ingest_level(1);
+    ingest(10, 3 * FILE_ROWS + 10, 2);
+    delete_ranges();
+    scan_with_each_read_failing(scan_snapshot);
+}
+
+/* The main iterator passes the deleted rows at the end of a file, and reads the next file before the shadow does. */
+static void a_read_that_fails_only_once_takes_no_row_from_a_listing(void **state)
+{
+    ingest_level(1);
+    for (unsigned end = FILE_ROWS; end < ROWS; end += FILE_ROWS) {
+        delete_range(end - 10, end - 1);
+        delete_row(end - 1);
+    }
+    assert_int_equal(table_rocks_flush(t), RGKV_OK);
+    scan_with_each_read_failing(scan_newest);
 }
 
 /* The table leaves out the deletion of a range in which a scan finds no row. */
@@ -520,7 +555,9 @@ int main(void)
         TEST(no_damaged_block_goes_unnoticed_beside_deleted_ranges),
         TEST(no_damaged_block_goes_unnoticed_among_deleted_rows_of_the_same_file),
         TEST(a_scan_fails_at_a_file_that_cannot_be_opened),
+        TEST(a_scan_fails_at_a_file_that_cannot_be_opened_between_two_deleted_ranges),
         TEST(a_read_that_fails_only_once_takes_no_row_from_the_scan_of_a_snapshot),
+        TEST(a_read_that_fails_only_once_takes_no_row_from_a_listing),
         TEST(a_range_is_deleted_although_its_first_live_row_is_unreadable),
         TEST(a_compaction_fails_at_a_damaged_first_block_and_drops_no_row),
         TEST(a_scan_does_not_read_a_long_deleted_range),
