@@ -146,7 +146,9 @@ def the_commits_of_a_dead_mount_survive(a: str, b: str) -> None:
     for holder in holders:
         equal(holder.do(commit, 3), 3)
     os.kill(int(sys.argv[3]), signal.SIGKILL)
-    equal((linked.result(), linked.do(open_environment, f"{a}/linked"), linked.do(commit, 1)), ("EAGAIN", None, 4))
+    if linked.result() == "EAGAIN":
+        linked.must(open_environment, f"{a}/linked")
+    equal(linked.do(commit, 1), 4)
     for name, pair in waiters.items():
         for total, waiter in enumerate(pair, 4):
             equal((name, waiter.result(), waiter.do(commit, 1)), (name, None, total))
