@@ -79,15 +79,29 @@ static bool is_holder(const struct holder *holder, long process)
     return process > 0 && (process == holder->process || process == users_opener_process(&holder->locked->users));
 }
 
+static bool belongs_to(const struct holder *holder, struct handle *h)
+{
+    return (!holder->process && believe(CALLER_HOLDS_LOCK, ANSWER_UNKNOWN)) ||
+           is_holder(holder, h->users.writer_process) || is_holder(holder, users_opener_process(&h->users));
+}
+
 static void note_guard(const struct holder *holder, struct handle *h)
 {
     const struct inode *locked = holder->locked->node;
     if (h->node == locked || h->guard_ino == locked->ino || h->guard_ino == SEVERAL_GUARDS)
         return;
-    bool belongs = (!holder->process && believe(CALLER_HOLDS_LOCK, ANSWER_UNKNOWN)) ||
-                   is_holder(holder, h->users.writer_process) || is_holder(holder, users_opener_process(&h->users));
-    if (belongs && shard_of_node(h->m, h->node) != shard_of_node(h->m, locked))
+    if (belongs_to(holder, h) && shard_of_node(h->m, h->node) != shard_of_node(h->m, locked))
         h->guard_ino = h->guard_ino ? SEVERAL_GUARDS : locked->ino;
+}
+
+/* The holder may have changed pages that the kernel writes only after the unlock. They need the lock's fence. */
+static void stamp_pages(const struct holder *holder, struct handle *h)
+{
+    struct mapping *mapping = h->node->mapping;
+    if (!mapping || mapping->next_stamp || (h->node != holder->locked->node && !belongs_to(holder, h)))
+        return;
+    mapping->next_stamp = locker_stamp(h->m->locker);
+    mapping->stamp = mapping->stamp ? mapping->stamp : mapping->next_stamp;
 }
 
 static void include_values(struct mount *m, int tid)
@@ -106,8 +120,10 @@ void lock_flush_note_holder(struct handle *locked, int tid)
     const struct holder holder = {locked, task_process(tid)};
     for (struct handle *h = m->shared->dirty; h; h = h->dirty.next)
         note_guard(&holder, h);
-    for (struct handle *h = m->shared->mapped; h; h = h->mapped_next)
+    for (struct handle *h = m->shared->mapped; h; h = h->mapped_next) {
         note_guard(&holder, h);
+        stamp_pages(&holder, h);
+    }
 }
 
 /* ---- the steps ---- */
@@ -119,8 +135,12 @@ static void await_calls(struct lock_flush *f)
     f->until_us = mount_now_us(f->call.m);
 }
 
+/* Once the kernel has written all pages, only the unlocks during that time still count for their fence. */
 static void pages_written(struct call *c, enum rgkv_err err, const char *why)
 {
+    for (const struct handle *h = err ? NULL : c->m->shared->mapped; h; h = h->mapped_next)
+        if (h->node->mapping)
+            h->node->mapping->stamp = h->node->mapping->next_stamp;
     if (!err)
         map_locks_end_hand_over(c->m, c->node);
     else if (!c->m->stopping)
@@ -181,7 +201,11 @@ void lock_flush_begin(struct mount *m, struct lock_flush **list, const struct lo
         await_calls(f);
         return;
     }
-    map_locks_begin_hand_over(m);
+    for (const struct handle *h = m->shared->mapped; h; h = h->mapped_next)
+        if (h->node->mapping) {
+            h->node->mapping->next_stamp = 0;
+            h->node->mapping->lock.got_page = false;
+        }
     lanes_send(m, &needed, &f->call, pages_written);
 }
 
@@ -286,6 +310,13 @@ void lock_flush_forget(struct lock_flush **list)
         flush_free(list, *list);
 }
 
+/* A file that is locked now has the fence of that lock. */
+uint64_t lock_flush_pages_stamp(const struct mount *m, const struct inode *n)
+{
+    bool is_late = n->mapping && n->mapping->stamp && lock_file_health(m, n) != LOCK_LEASED;
+    return is_late ? n->mapping->stamp : locker_stamp(m->locker);
+}
+
 uint64_t lock_flush_oldest_stamp(const struct mount *m)
 {
     uint64_t oldest = locker_stamp(m->locker);
@@ -295,5 +326,7 @@ uint64_t lock_flush_oldest_stamp(const struct mount *m)
     for (const struct handle *h = m->shared->dirty; h; h = h->dirty.next)
         if (handle_has_pending(h))
             oldest = MIN(oldest, h->pending.stamp);
+    for (const struct handle *h = m->shared->mapped; h; h = h->mapped_next)
+        oldest = MIN(oldest, lock_flush_pages_stamp(m, h->node));
     return oldest;
 }

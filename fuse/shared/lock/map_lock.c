@@ -227,13 +227,6 @@ void map_lock_give_up(struct mount *m, struct inode *n)
         give_up(m, n, MAP_LOCK_WAIVED);
 }
 
-void map_locks_begin_hand_over(struct mount *m)
-{
-    for (const struct handle *h = m->shared->mapped; h; h = h->mapped_next)
-        if (h->node->mapping)
-            h->node->mapping->lock.got_page = false;
-}
-
 /* Returns the file's top-level directory, or the highest directory that the mount knows above the file. */
 static const struct inode *top_of(const struct inode *n)
 {

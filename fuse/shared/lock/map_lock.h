@@ -23,8 +23,7 @@ void map_lock_note_change(struct handle *h); /* The file is being written, by wr
 /* For a program's lock call: releases the lock, or ends the wait for it. The file may lack a mapping. */
 void map_lock_give_up(struct mount *m, struct inode *n);
 
-/* Before and after the kernel drops the pages of all mappings, for the hand-over of a program's lock. */
-void map_locks_begin_hand_over(struct mount *m);
+/* The kernel has dropped the pages of all mappings, for the hand-over of a program's lock. */
 void map_locks_end_hand_over(struct mount *m, const struct inode *locked); /* `locked` is NULL if it is not known. */
 
 #endif

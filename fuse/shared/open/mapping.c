@@ -53,4 +53,6 @@ void mapping_archive(struct archive *a, struct inode *n)
     struct mapping *mapping = mapping_of(n);
     ARCHIVE_PART(a, 1, page_sums_archive, &mapping->sums);
     ARCHIVE_PART(a, 2, map_lock_archive, &mapping->lock);
+    ARCHIVE_NUMBER(a, 3, mapping->stamp);
+    ARCHIVE_NUMBER(a, 4, mapping->next_stamp);
 }

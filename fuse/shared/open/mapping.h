@@ -29,6 +29,8 @@ struct mapping {
     struct map_lock lock;
     /* The versions from `from` to `to` differ only by the write-backs of this mount, and have this size. */
     uint64_t from, to, size;
+    /* locker_stamp() at the first unlock by its program since the last hand-over ended, and since that began; or 0. */
+    uint64_t stamp, next_stamp;
     struct write_call *queue; /* The write-backs that have no result yet, the oldest first. */
     struct call *sender;      /* The call that stores some of them; or NULL. */
 };

@@ -2,6 +2,7 @@
 
 #include "fuse/shared/open/attr.h"
 #include "fuse/shared/lock/file.h"
+#include "fuse/shared/lock/flush.h"
 #include "fuse/shared/lock/lanes.h"
 #include "fuse/shared/lock/map_lock.h"
 #include "fuse/shared/lock/refresh.h"
@@ -405,6 +406,7 @@ void fs_write(fuse_req_t req, fuse_ino_t ino, const char *buf, size_t size, off_
     c->of_map = fi->writepage;
     if (c->of_map) {
         handle_note_mapped(c->h);
+        c->call.stamp = lock_flush_pages_stamp(c->call.m, c->h->node);
     } else {
         failed_direct_write_begins(&c->h->failed_direct, c->offset, size);
         mapping_note_change(c->h->node, c->offset, c->offset + size);

@@ -1,11 +1,14 @@
-"""Cases for mappings.sh (see cases.py). Those named write_back_… map files only on the mount `b`."""
+"""Cases for mappings.sh (see cases.py). Those named write_back_… map files only on the mount `b`.
+The third argument is the program rgkvfs."""
 import mmap
 import os
 import re
+import subprocess
+import sys
 import threading
 
-from cases import FULL, case, equal, put, read, top_a, wait_until
-from lock_help import EX, SH, UN, Program, conflict, control, flock, posix
+from cases import FULL, case, equal, put, read, top_a, top_b, wait_until
+from lock_help import EX, SH, UN, Program, conflict, control, flock, posix, state
 
 PAGE = mmap.PAGESIZE
 mapped: list[mmap.mmap] = []
@@ -47,10 +50,10 @@ def patch(path: str, offset: int, value: bytes) -> None:
         os.pwrite(f.fileno(), value, offset)
 
 
-def listed(path: str, state: str) -> str:
-    """Returns the mount that has a lock on the file in this state, or nothing."""
+def listed(path: str, wanted: str) -> str:
+    """Returns the mount that has a lock on the file in that state, or nothing."""
     name = "/".join(path.split("/")[-2:])
-    lines = [line for line in control(path, "locks").splitlines() if name in line and f"state={state} " in line]
+    lines = [line for line in control(path, "locks").splitlines() if name in line and f"state={wanted} " in line]
     return re.findall(r"mount=(\w+)", lines[0])[0] if lines else ""
 
 
@@ -139,18 +142,20 @@ def write_back_is_not_starved_by_a_writer_on_the_same_mount(a: str, b: str) -> N
 
 
 @case
-def write_back_after_a_lost_lock_does_not_overwrite_the_next_holder(a: str, b: str) -> None:
-    put(f"{a}/f", bytes(PAGE))
+def write_back_after_a_lost_lock_is_fenced(a: str, b: str) -> None:
+    """The next holder changes another page, so only the fence can refuse the write-back."""
+    put(f"{a}/f", bytes(2 * PAGE))
     holder = Program(f"{b}/lock")
     holder.must(flock, EX)
     holder.call(map_quietly, holder.call(os.open, f"{b}/f", os.O_RDWR))
-    holder.must(change, 0, b"late")
     wait_until(20, lambda: listed(f"{a}/lock", "held"), "the lock is listed")
     put(f"{top_a}/.ctrl/locks", f"end {listed(f'{a}/lock', 'held')}\n".encode())
     Program(f"{a}/lock").must(flock, EX, True)
-    patch(f"{a}/f", 0, b"next")
+    patch(f"{a}/f", PAGE, b"next")
+    wait_until(20, lambda: holder.do(state) == "lost", "the loss is known")
+    holder.must(change, 0, b"late")
     holder.must(flock, UN)
-    equal((holder.do(sync), read(f"{a}/f")[:4]), ("EIO", b"next"))
+    equal((holder.do(sync), read(f"{a}/f")[:4]), ("EIO", bytes(4)))
 
 
 @case
@@ -172,13 +177,19 @@ def touch(fd: int) -> bytes:
 
 
 def share_memory(fd: int) -> None:
-    """Changes the mapping without a lock and without msync, as Berkeley DB does."""
+    """Changes the mapping without a lock and without msync, as Berkeley DB does. The changed page comes through
+    another descriptor, so that the change certainly precedes the mount's search for it."""
     mapped.append(mmap.mmap(fd, 0))
+    mapped.append(mmap.mmap(os.open(f"/proc/self/fd/{fd}", os.O_RDONLY), PAGE, mmap.MAP_PRIVATE, mmap.PROT_READ))
+    for pages in mapped:
+        pages.madvise(mmap.MADV_RANDOM)
+    equal(mapped[1][0], 0)
     change(fd, 0, b"n")
+    equal(mapped[0][PAGE], 0)
 
 
 def first_and_second(a: str, b: str) -> tuple[Program, Program]:
-    put(f"{a}/f", bytes(PAGE))
+    put(f"{a}/f", bytes(2 * PAGE))
     first, second = Program(f"{a}/f"), Program(f"{b}/f")
     first.must(share_memory)
     second.start(touch)
@@ -230,3 +241,16 @@ def the_mapping_passes_on_with_the_lock_of_another_file(a: str, b: str) -> None:
         program.must(flock, EX, True)
         equal(program.do(count, f"{d}/f"), turn)
         program.must(flock, UN)
+
+
+@case
+def an_upgrade_in_place_keeps_the_checksums_and_the_lock(a: str, b: str) -> None:
+    put(f"{a}/checked", bytes(PAGE))
+    put(f"{a}/f", bytes(2 * PAGE))
+    checked, owner = mapper(f"{b}/checked"), Program(f"{b}/f")
+    owner.must(share_memory)
+    subprocess.run([sys.argv[3], "upgrade", top_b], check=True, stdout=subprocess.DEVNULL)
+    patch(f"{a}/checked", 0, b"A")
+    equal((checked.do(store, 1, b"B"), Program(f"{a}/f").do(posix, SH)), ("EIO", "EAGAIN"))
+    owner.kill()
+    equal(Program(f"{a}/f").do(touch), b"n")
