@@ -187,6 +187,21 @@ static enum rgkv_err check_seat(const struct fleet *f, const struct seat *s, con
     return RGKV_OK;
 }
 
+/* Refuses a departure that would drop a complete copy (P156). Only a voter stays until its copy is replaced. Where
+ * the policy decides the size, a joining member that is to vote has caught up before. */
+static enum rgkv_err check_joiner(const struct fleet *f, const struct seat *s, struct buf *why)
+{
+    const struct ctrl_member *m = s->member;
+    bool has_copy = fleet_member_caught_up(&s->leader, m->id) ||
+                    (!m->non_voter && fleet_sizes(f, &s->group) && fleet_report(f, m->node));
+    char name[32];
+    if (m->state != CTRL_MEMBER_JOINING || !has_copy || !is_needed(f, s))
+        return RGKV_OK;
+    return FAILURE(why, RGKV_BUSY,
+                   "%s has a copy of %s, but no vote yet: wait until it votes, or use force to go on with fewer copies",
+                   m->addr, ctrl_group_name(s->group.gid, name));
+}
+
 /* ---- commands ---- */
 
 /* Force drops the machine's copies only if they find no room, or if the machine is draining already. */
@@ -234,6 +249,7 @@ static enum rgkv_err check_departure(const struct fleet *f, struct ctrl_command 
 {
     const struct machine_record *m = machines_record(f->stored, k->node);
     bool replaces = k->machines.action == MACHINES_REPLACE, is_member = fleet_seats(f, k->node).all, drains = false;
+    const bool is_forced = k->machines.force; /* choose_drain() may clear it. */
     enum rgkv_err err = replaces ? RGKV_OK : choose_successor(f, k, &drains, why);
     if (err || (machine_departs(m) && m->successor == k->machines.successor)) /* The command is repeated. */
         return err;
@@ -245,6 +261,8 @@ static enum rgkv_err check_departure(const struct fleet *f, struct ctrl_command 
         err = check_successor(f, k, why);
     for (struct seat s = {0}; !err && fleet_next_seat(f, k->node, &s);)
         err = check_seat(f, &s, &k->machines, drains, why);
+    for (struct seat s = {0}; !err && !is_forced && fleet_next_seat(f, k->node, &s);)
+        err = check_joiner(f, &s, why);
     return err;
 }
 

@@ -407,6 +407,46 @@ static void restarts_move_nothing(struct sim *s)
     appenders_stop(s);
 }
 
+static const struct ctrl_group *first_group(struct sim *s)
+{
+    return ctrl_view_group(caller_newest_view(s), BED_FIRST_GROUP);
+}
+
+static void removal_is_refused(struct sim *s)
+{
+    enum rgkv_err err = fleet_command(s, "remove host2");
+    pass(s, err ? 0 : 500);
+    expect(s, ctrl_group_has_node(first_group(s), s->machines[2].id), "the copy stays until it is replaced");
+    expect(s, err == RGKV_BUSY, "the removal is refused");
+}
+
+/* Machine 2 has caught up, and waits for machine 1, because they get their votes together. Machine 3 is no successor:
+ * it can hold all shards only if they arrive one by one, as in a drain. */
+static void copy_without_a_vote_stays(struct sim *s)
+{
+    struct ctrl_join_group *g = &s->bed->admins[0].groups[0];
+    *g = (struct ctrl_join_group){.gid = BED_FIRST_GROUP, .n = 1};
+    memcpy(g->addrs[0], s->machines[0].addr, ADDR_BYTES_MAX);
+    weigh(s, 610);
+    check(s, !bed_command(s, &(struct ctrl_command){.op = CTRL_JOIN, .n_groups = 1, .groups = g}), "a group joins");
+    settled(s);
+    cluster_add(s, 3, 5500);
+    pass(s, IDLE_MS);
+    fleet_order(s, "copies 3");
+    fleet_order(s, "grow on");
+    for (unsigned ms = 0; ms < WAIT_MS && !s->failed && !weight_on(s, 1) && !weight_on(s, 2); ms++)
+        pass(s, 1);
+    machine_down(s, 1);
+    pass(s, 1800);
+    removal_is_refused(s);
+    machine_up(s, 1);
+    for (unsigned ms = 0; ms < WAIT_MS && !s->failed && first_group(s)->members[1].non_voter; ms++)
+        pass(s, 1);
+    removal_is_refused(s); /* The votes are promised, but not given yet. */
+    pass(s, 1000);
+    take_out(s, 2);
+}
+
 #define GROWS .grows = true, .extra_s = 1000
 const struct scenario scenarios_growth[] = {
     {"GH1", "a cluster heals if its status says that it could", 6, 20000, SCRIPT(can_heal_is_a_promise), GROWS},
@@ -424,5 +464,6 @@ const struct scenario scenarios_growth[] = {
     {"GR11", "machines connect during a recovery", 6, 20000, SCRIPT(grows_after_a_recovery), GROWS},
     {"GR12", "a restart moves no data", 4, 20000, SCRIPT(restarts_move_nothing), GROWS},
     {"GR13", "a machine with a read-only disk drains", 5, 20000, SCRIPT(read_only_disk_drains), GROWS},
+    {"GR14", "a removal drops no copy that has no vote yet", 4, 20000, SCRIPT(copy_without_a_vote_stays), GROWS},
     {0},
 };
