@@ -20,12 +20,6 @@ void view_want(struct client *c)
     request_ready(c, c->poll);
 }
 
-void view_hurry(struct client *c)
-{
-    if (c->poll->state == REQUEST_SENT && c->poll->silences && c->now_us - c->polled_us >= CLIENT_ANSWER_US)
-        request_ready(c, c->poll);
-}
-
 void view_poll_again(struct client *c)
 {
     c->poll->hold_us = CLIENT_POLL_HOLD_US;

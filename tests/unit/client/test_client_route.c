@@ -197,12 +197,33 @@ static void a_slow_leader_that_answers_others_is_asked_again(void **state)
     fake_free(f);
 }
 
-static void copies_grow_rarer_while_nobody_answers(void **state)
+/* Nothing announces the end of an outage that has left the connections open. */
+static void one_request_asks_each_second_while_nobody_answers(void **state)
 {
     struct fake *f = fake_connected();
-    fake_get(f, 0, 0);
-    fake_to(f, f->now + 20 * FAKE_SECOND);
-    assert_in_range(f->n_sent, 5, 9);
+    for (unsigned i = 0; i < 100; i++)
+        fake_get(f, 0, 0);
+    fake_to(f, f->now + 10 * FAKE_SECOND);
+    for (unsigned second = 0; second < 20; second++) {
+        unsigned n_sent = f->n_sent, n_polls = f->n_polls;
+        fake_to(f, f->now + FAKE_SECOND);
+        assert_int_equal(f->n_sent, n_sent + 1);
+        assert_int_equal(f->n_polls, n_polls + 1);
+    }
+    fake_free(f);
+}
+
+static void copies_grow_rarer_while_the_leader_answers_only_others(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    fake_append(f, 0, "x", 0);
+    for (unsigned i = 0; i < 200; i++) {
+        fake_to(f, f->now + FAKE_SECOND / 10);
+        fake_get(f, 0, 0);
+        fake_reply(f, fake_last(f), RGKV_OK, NULL);
+    }
+    assert_in_range(fake_count(f, KV_APPEND), 5, 9);
     fake_free(f);
 }
 
@@ -930,7 +951,8 @@ int main(void)
         cmocka_unit_test(a_lost_request_is_repeated_on_a_busy_link_once_a_later_one_is_answered),
         cmocka_unit_test(a_renewal_is_repeated_on_a_busy_link_and_its_reply_proves_no_loss),
         cmocka_unit_test(a_slow_leader_that_answers_others_is_asked_again),
-        cmocka_unit_test(copies_grow_rarer_while_nobody_answers),
+        cmocka_unit_test(one_request_asks_each_second_while_nobody_answers),
+        cmocka_unit_test(copies_grow_rarer_while_the_leader_answers_only_others),
         cmocka_unit_test(a_link_that_goes_down_sends_one_request_to_look_for_the_leader_and_then_the_rest_in_order),
         cmocka_unit_test(a_link_that_does_not_come_up_is_passed_over_and_waited_for),
         cmocka_unit_test(no_message_goes_to_an_address_whose_link_is_not_up),
