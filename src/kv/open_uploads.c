@@ -129,17 +129,16 @@ void kv_upload_want(struct kv *k, uint32_t shard, uint64_t id)
         u->is_wanted = true;
 }
 
-uint64_t kv_doubtful_upload_bytes(const struct kv *k, uint64_t client, uint64_t since_us, uint64_t time_us)
+uint64_t kv_doubtful_upload_bytes(const struct kv *k, uint64_t client, uint64_t silence_us, uint64_t time_us)
 {
     uint64_t bytes = 0;
     for (uint32_t shard = 0; kv_has_uploads(k) && shard < k->nshards; shard++) {
         if (k->shards[shard].state != KV_SERVING)
             continue;
-        ARRAY_FOR_EACH(struct open_upload, u, k->uploads[shard].at, k->uploads[shard].n) {
-            uint64_t wait_began_us = u->client == client ? 0 : shard_time_at(k, shard, since_us);
-            if (upload_is_in_doubt(last_heard_us(u), wait_began_us, shard_time_at(k, shard, time_us)))
+        uint64_t now_us = shard_time_at(k, shard, time_us), since_us = now_us + 1 - MIN(now_us + 1, silence_us);
+        ARRAY_FOR_EACH(struct open_upload, u, k->uploads[shard].at, k->uploads[shard].n)
+            if (upload_is_in_doubt(last_heard_us(u), u->client == client ? 0 : since_us, now_us))
                 bytes += u->bytes;
-        }
     }
     return bytes;
 }

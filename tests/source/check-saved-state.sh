@@ -160,7 +160,7 @@ fuse/shared/open/held.c
     fuse/shared/open/held.h held checked prev next due_prev due_next check
 src/client/volume/volume.c
     src/client/volume/calls.h volume engine now_us clock_offset_ns commit_each reported cursor checked handed n_calls
-        space_is_coming space_retry_us
+        space_wait_us space_retry_us
         woken for_rollback evicts_first write_back loads unsent last_load out out_block
 src/client/volume/memory_archive.c
     src/client/volume/volume.h volume_stat

@@ -394,6 +394,8 @@ void member_says(struct outside *w, uint64_t from, struct raft_message m)
     m.from = from;
     m.to = 1;
     struct msg wire = {.kind = MSG_RAFT, .cluster = CLUSTER, .raft = {.envelope = envelope_from(w, from), .message = m}};
+    wire.raft.disk = w->full_disk;
+    wire.raft.full = w->full_disk.total_bytes != 0;
     receive(w, &wire);
 }
 

@@ -54,6 +54,7 @@ struct outside {
     unsigned records;          /* how often it told one of them the founding record */
     unsigned reports, reported, lost; /* …, and replicas in the last one */
     unsigned lands[8];         /* pieces of files that a rename moves to another shard, by the group that was asked to take them */
+    struct msg_disk full_disk; /* If set, the other members say that they have this disk, and that it is full. */
     bool is_below_floor;       /* Its shard groups begin in the first format, as real ones do, and not at the floor. */
     uint32_t saved_format;     /* Of the last manifest that it has asked to save. */
     bool saves_hang, opens_hang; /* the disk of the manifest; of replicas that are to be opened */

@@ -245,7 +245,7 @@ void flight_execute(struct world *w, unsigned i)
         buf_put(&f->out, buf_bytes(&w->rig->out));
         f->reply.data = buf_bytes(&f->out);
     } else if (w->disks_are_full && is_checked(&f->request, CHANGE_WRITE)) {
-        f->reply = (struct kv_reply){.err = RGKV_NO_SPACE, .more = w->space_is_coming};
+        f->reply = (struct kv_reply){.err = RGKV_NO_SPACE, .attr.size = w->space_wait_us, .more = w->space_is_coming};
     } else if (w->refuses_clones && is_checked(&f->request, CHANGE_CLONE)) {
         f->reply = (struct kv_reply){.err = RGKV_STALE};
         w->n_refused_clones++;

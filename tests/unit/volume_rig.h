@@ -45,6 +45,7 @@ struct world {
     bool refuses_clones;
     unsigned n_refused_clones;
     bool disks_are_full, space_is_coming; /* Full disks promise no room, and refuse checked writes. */
+    uint64_t space_wait_us; /* The wait that a NO_SPACE asks for. */
     /* If it is set, it gets all results of calls that have waited. Their tags need not be outcomes then. */
     void (*done)(void *tag, const struct volume_result *r);
     void (*ended)(struct world *w, struct outcome *o); /* It may be NULL. The result is still valid then. */

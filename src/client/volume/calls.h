@@ -42,6 +42,7 @@ struct call {
     bool cancelled; /* The caller has cancelled the call, which stays until the store has decided. */
     bool accepted;  /* A write-back that has got its result early (write_back.h). Its tag is no longer valid. */
     uint64_t space_deadline_us; /* The disks had no room for its change, which is repeated until then. Or 0. */
+    uint64_t first_refusal_us, last_refusal_us; /* For lack of space. */
     struct buf copies;
     struct call *prev, *next;
 };
@@ -70,7 +71,7 @@ struct volume {
     unsigned n_calls;
     bool woken;                  /* Another pass is due. */
     bool evicts_first;           /* Eviction runs before the next call, because it pauses during each check. */
-    bool space_is_coming;        /* The store's last NO_SPACE said that space is being freed. */
+    uint64_t space_wait_us;      /* The wait that the store's last NO_SPACE asked for (kv/space_refusal.h). */
     uint64_t space_retry_us;     /* Next retry of the calls that wait for space, or 0. */
     struct load *loads, *unsent; /* The reads from the store, oldest first; and the first that is not sent yet. */
     uint64_t last_load;

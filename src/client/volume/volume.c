@@ -1,6 +1,7 @@
 /* Joins the lease, the queue, memory and the calls. */
 #include "base/mutant.h"
 #include "client/volume/calls.h"
+#include "kv/space_refusal.h"
 #include "rows/rows.h"
 
 /* A request's id modulo SENDERS says whose it is. */
@@ -330,7 +331,7 @@ static void batch_replied(struct volume *v, uint64_t id, const struct client_eff
 {
     enum rgkv_err err;
     if (done->reply && done->err == RGKV_NO_SPACE)
-        v->space_is_coming = done->reply->more;
+        v->space_wait_us = space_refusal_wait_us(done->reply);
     queue_replied(v->queue, id, done, v->now_us);
     volume_lease_note_stored(v->lease, queue_stored_batch(v->queue));
     if (queue_failure(v->queue))

@@ -292,10 +292,15 @@ bool calls_next(struct volume *v, struct volume_effect *ret_e)
 static bool wait_for_space(struct volume *v, struct call *c)
 {
     const uint64_t timeout_us = c->args.timeout_us ? c->args.timeout_us : UINT64_MAX;
-    if (!c->space_deadline_us)
+    if (!c->space_deadline_us) {
         c->space_deadline_us = v->now_us + MIN(SPACE_WAIT_US, timeout_us - timeout_us / 8);
-    if (!v->space_is_coming || c->cancelled || v->now_us >= c->space_deadline_us)
+        c->first_refusal_us = c->last_refusal_us = v->now_us;
+    }
+    /* The reply may be late, but the leader has judged this attempt after the previous refusal. */
+    if (c->last_refusal_us - c->first_refusal_us >= v->space_wait_us || c->cancelled ||
+        v->now_us >= c->space_deadline_us)
         return false;
+    c->last_refusal_us = v->now_us;
     c->stage = CALL_OPEN;
     c->serial = 0;
     if (!v->space_retry_us)

@@ -54,6 +54,30 @@ static enum rgkv_err read_chunks(struct node *n, struct replica *r, const struct
     return r->precheck.verdict == RGKV_PENDING ? RGKV_PENDING : RGKV_OK;
 }
 
+enum rgkv_err precheck_stat_file(struct node *n, struct replica *r, const struct kv_request *q,
+                                 struct kv_reply *ret_reply, struct buf *misses)
+{
+    uint32_t address = KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
+    struct kv_request stat = {.op = KV_STAT, .shard = q->shard, .key = q->key, .ino = q->ino, .within = q->within};
+    struct buf unused = {0};
+    stat.large = q->large;
+    stat.flags = (q->flags & (address | KV_NAMELESS)) | KV_MUST_EXIST;
+    enum rgkv_err err =
+        misses ? kv_read_now(r->kv, &stat, &unused, ret_reply, misses) : kv_read(r->kv, &stat, &unused, ret_reply);
+    buf_release(&unused);
+    return err;
+}
+
+/* On a full disk, the file's size decides whether a change may be logged (P144). This function reads the size first, so
+ * that the verdict does not depend on the cache. The results are those of prefetch_read(). */
+static enum rgkv_err prefetch_size(struct node *n, struct replica *r, const struct kv_request *q, struct check *c)
+{
+    struct kv_reply unused;
+    if ((q->op != KV_PATCH && !kv_allocates(q)) || !member_health_any_full(n, r))
+        return RGKV_OK;
+    return prefetch_read(n, r, precheck_stat_file, q, &c->prefetch, &unused);
+}
+
 /* Lets a change wait for a hold. Returns true if it has waited too long. */
 static bool await_hold(const struct node *n, struct check *c, enum rgkv_err *ret_err)
 {
@@ -75,6 +99,8 @@ static bool check_ends(struct node *n, struct replica *r, const struct kv_reques
     const enum hold_verdict verdict = hold_gate_check(n, r, q, &c->prefetch, &c->hold_wait);
     if (verdict != HOLD_PASSES)
         return verdict == HOLD_WAITS && await_hold(n, c, ret_err);
+    if ((*ret_err = prefetch_size(n, r, q, c)))
+        return *ret_err != RGKV_PENDING;
     if (!r->table->ops->bad_rows || !kv_may_read_chunks(q))
         return true;
     if (r->applied.index < unapplied_last_diversion(r->precheck.ahead, q)) {

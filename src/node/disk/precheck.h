@@ -7,6 +7,7 @@
 #define RGKV_NODE_PRECHECK_H
 
 #include "node/core/pending.h"
+#include "node/disk/prefetch.h"
 
 struct precheck {
     struct unapplied *ahead; /* NULL unless the replica leads. */
@@ -21,6 +22,7 @@ typedef enum rgkv_err precheck_proposer(struct node *n, struct replica *r, uint6
 /* Calls `propose` now or after the check. The caller sends a returned error; this file sends a later error. */
 enum rgkv_err precheck_propose(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
                                const struct kv_request *q, precheck_proposer *propose);
+prefetch_reader precheck_stat_file; /* Reads the attributes of the file that a change addresses. */
 /* Records a step of a rename or a transaction that the leader has just logged on its own. */
 void precheck_note_step(struct replica *r, const struct kv_request *q);
 void precheck_prefetched(struct replica *r, uint64_t job);

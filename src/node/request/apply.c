@@ -179,8 +179,7 @@ static void follow_command(struct node *n, struct replica *r, const struct kv_co
     a->pending_txn = txns_applied(r, c, &a->kv);
     a->due_us = bulk_applied(n, r, c);
     leases_applied(n, r, c);
-    if (c->kind == KV_EVICT && !a->kv.err)
-        evictions_applied(n);
+    evictions_applied(n, r, c->kind == KV_EVICT && !a->kv.err);
     if (c->kind == KV_BARRIER)
         fs_barrier_applied(n, r, a->kv.err);
     if (c->kind == KV_LEASE_HOLDER && replica_is_leader(r))

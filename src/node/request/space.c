@@ -1,6 +1,7 @@
 #include "node/request/space.h"
 
 #include "base/records_dir.h"
+#include "kv/space_refusal.h"
 #include "kv/txn/steps.h"
 #include "kv/usage/margin.h"
 #include "node/core/list_guard.h"
@@ -27,62 +28,48 @@ static bool may_grow(const struct kv_request *q)
     return kv_op_info(q->op)->disk && (q->op != KV_RENAME_TARGET || q->n_ranges) && !only_empties(q);
 }
 
-/* Reads the attributes of the request's file from memory. False: the file is missing or not cached. */
-static bool stat_cached(struct replica *r, const struct kv_request *q, struct kv_attr *ret_a)
+/* True if the request's file has at least `size` bytes, and no hole unless `may_have_holes`. A missing file passes,
+ * because the state machine gives the error or the redirect. The precheck has just read the file's rows. */
+static bool file_covers(struct node *n, struct replica *r, const struct kv_request *q, uint64_t size,
+                        bool may_have_holes)
 {
-    uint32_t address = KV_IF_INO | KV_HERE | KV_FOLLOWS_REDIRECTS | KV_NAME_REDIRECTED | KV_NUMBER_REDIRECTED;
-    struct kv_request stat = {.op = KV_STAT, .shard = q->shard, .key = q->key, .ino = q->ino, .within = q->within};
-    struct buf unused = {0}, misses = {0};
-    struct kv_reply reply = {0};
-    stat.large = q->large;
-    stat.flags = (q->flags & (address | KV_NAMELESS)) | KV_MUST_EXIST;
-    enum rgkv_err err = kv_read_now(r->kv, &stat, &unused, &reply, &misses);
-    buf_release(&unused);
-    buf_release(&misses);
-    *ret_a = reply.attr;
-    return !err && !reply.err;
+    struct kv_reply file;
+    if (precheck_stat_file(n, r, q, &file, NULL))
+        return false;
+    return file.err || (size <= file.attr.size && (may_have_holes || !file.attr.hole_bytes));
 }
 
-/* True if the request's file is known to be shorter than `size`. The loop must not wait for the disk, so an uncached
- * file passes, and is cached afterwards. So does a missing one: the state machine gives the error or the redirect. */
-static bool is_shorter(struct replica *r, const struct kv_request *q, uint64_t size)
+/* True for a Patch inside a file without holes. */
+static bool only_overwrites(struct node *n, struct replica *r, const struct kv_request *q)
 {
-    struct kv_attr a;
-    return stat_cached(r, q, &a) && a.size < size;
-}
-
-/* True for a Patch inside a file without holes. An uncached or missing file passes, as in is_shorter(). */
-static bool only_overwrites(struct replica *r, const struct kv_request *q)
-{
-    struct kv_attr a;
     uint64_t end = 0;
     if (q->op != KV_PATCH || !q->n_ranges || q->flags & KV_TRUNCATE)
         return false;
     for (unsigned i = 0; i < q->n_ranges; i++)
         end = MAX(end, q->ranges[i].offset + q->ranges[i].len);
-    return !stat_cached(r, q, &a) || (end <= a.size && !a.hole_bytes);
+    return file_covers(n, r, q, end, false);
 }
 
 /* True if a shared mount's write may use the reserve, as a volume's would (V12): it is acknowledged already, or it only
  * overwrites. A database rolls back by overwriting, and does not expect that to fail on a full disk. The
  * commit of an upload adds only a name, so it still passes for a while after pieces have used up the reserve. */
-static bool write_fits_reserve(const struct node *n, struct replica *r, const struct kv_request *q)
+static bool write_fits_reserve(struct node *n, struct replica *r, const struct kv_request *q)
 {
     uint64_t room = member_disks_room(n, r, q->acknowledged ? MARK_ACCEPTED : MARK_RESERVE);
     if (q->acknowledged && q->flags & KV_UPLOADED)
         return room > DISK_SHARED_MARGIN_BYTES / 2;
-    return room > DISK_SHARED_MARGIN_BYTES + q->data.len && (q->acknowledged || only_overwrites(r, q));
+    return room > DISK_SHARED_MARGIN_BYTES + q->data.len && (q->acknowledged || only_overwrites(n, r, q));
 }
 
 /* Only nodes and administrators reach the list of keys (auth/access.c). Its attributes and its lines have limits, and
  * a full cluster needs a token to connect a machine with more space. */
-static bool may_use_reserve(struct replica *r, const struct kv_request *q)
+static bool may_use_reserve(struct node *n, struct replica *r, const struct kv_request *q)
 {
     if (list_guard_is_for_list(q))
         return true;
     if (kv_allocates(q)) /* A hole frees space. */
-        return !(q->flags & KV_GROW) || !is_shorter(r, q, q->span.to);
-    return q->op == KV_PATCH && q->flags & KV_TRUNCATE && !q->data.len && !is_shorter(r, q, q->new_size);
+        return !(q->flags & KV_GROW) || file_covers(n, r, q, q->span.to, true);
+    return q->op == KV_PATCH && q->flags & KV_TRUNCATE && !q->data.len && file_covers(n, r, q, q->new_size, true);
 }
 
 static bool is_record(struct bytes key) { return bytes_starts(key, bytes_str(RECORDS_DIR "/")); }
@@ -131,7 +118,7 @@ enum rgkv_err space_check(struct node *n, struct replica *r, const struct kv_req
         return RGKV_OK;
     if (err == RGKV_NO_SPACE && write_fits_reserve(n, r, q))
         return RGKV_OK;
-    return !err || may_use_reserve(r, q) ? RGKV_OK : err;
+    return !err || may_use_reserve(n, r, q) ? RGKV_OK : err;
 }
 
 uint64_t space_margin(const struct node *n, const struct replica *r)
@@ -145,9 +132,12 @@ enum rgkv_err space_refuse(struct node *n, struct replica *r, uint64_t conn, uin
     uint64_t bytes = q->op == KV_VOLUME_BATCH ? r->volume_space.growth.added_bytes : 0;
     if (err != RGKV_NO_SPACE)
         return err;
-    if (!evictions_note_refusal(n, r, q, bytes) && !returning_is_expected(n, r, bytes))
+    uint64_t wait_us = evictions_note_refusal(n, r, q, bytes);
+    if (returning_is_expected(n, r, bytes))
+        wait_us = SPACE_WAIT_US;
+    if (!wait_us)
         return err;
     trim_hurry(n, r);
-    node_reply(n, conn, request_id, &(struct msg){.kind = MSG_KV_REPLY, .kv_reply = {.err = err, .more = true}});
+    node_reply(n, conn, request_id, &(struct msg){.kind = MSG_KV_REPLY, .kv_reply = space_refusal(wait_us)});
     return RGKV_OK;
 }

@@ -6,9 +6,12 @@
 #define SEARCH_PAUSE_US 250000u /* After a search that has found nothing to evict. */
 #define LOOK_US 1000000u
 #define STALL_US 30000000u /* The controller begins a move much sooner, unless it lacks space or a machine. */
+/* Silences are measured in these steps. A sign of life may arrive up to one step after its mount has died. */
+#define SILENCE_STEP_US 250000u
 /* Within this time an upload that is in doubt is either renewed or evicted. */
 #define VERDICT_US (UPLOAD_IDLE_US + UPLOAD_OVERDUE_US)
 
+static_assert(UPLOAD_OVERDUE_US % SILENCE_STEP_US == 0, "the steps end at 0");
 static_assert(VERDICT_US + 2 * OLD_VERSION_FULL_TTL_US < SPACE_WAIT_US, "the space returns while the writer waits");
 
 bool evictions_disk_wants_space(const struct node *n, const struct replica *r)
@@ -22,7 +25,12 @@ void evictions_space_wanted(const struct node *n, struct replica *r)
 }
 
 /* The returning space is sampled each second, so it shows an evicted upload only after a moment. */
-void evictions_applied(struct node *n) { n->evictions.returning_until_us = n->now_us + UPLOAD_OVERDUE_US; }
+void evictions_applied(struct node *n, struct replica *r, bool has_evicted)
+{
+    r->evictions.applied_us = n->now_us;
+    if (has_evicted)
+        n->evictions.returning_until_us = n->now_us + UPLOAD_OVERDUE_US;
+}
 
 /* Returns how long an upload may be silent before it is evicted for disk space. UINT64_MAX: the disks have enough. */
 static uint64_t tolerated_silence_us(const struct node *n, const struct replica *r)
@@ -91,34 +99,10 @@ bool evictions_are_urgent(const struct node *n, const struct replica *r)
 
 static bool has_machine(const struct replica *r) { return r->state == REPLICA_RUNNING && r->kv; }
 
-/* A follower knows only the time of its last entry. */
+/* A follower has no clock of the group, so it counts on from its last entry. */
 static uint64_t group_time_us(const struct node *n, const struct replica *r)
 {
-    return replica_is_leader(r) ? replica_time_us(n, r) : kv_time_us(r->kv) + 1;
-}
-
-/* Records a refused client. True if the client was not refused lately and the list had a free place. */
-static bool note_client(struct node *n, uint64_t client)
-{
-    struct refused_client *place = NULL;
-    bool is_known = false;
-    for (size_t i = 0; i < ARRAY_LEN(n->evictions.refused) && !is_known; i++) {
-        struct refused_client *c = &n->evictions.refused[i];
-        is_known = c->client == client && n->now_us < c->until_us;
-        if (is_known || n->now_us >= c->until_us)
-            place = c;
-    }
-    if (place)
-        *place = (struct refused_client){client, n->now_us + UPLOAD_OVERDUE_US};
-    return place && !is_known;
-}
-
-static void begin_spell(struct node *n)
-{
-    n->evictions.spell_began_us = n->now_us;
-    for (unsigned i = 0; i < n->n_replicas; i++)
-        if (has_machine(n->replicas[i]))
-            n->replicas[i]->evictions.spell_began_us = group_time_us(n, n->replicas[i]);
+    return replica_is_leader(r) ? replica_time_us(n, r) : kv_time_us(r->kv) + (n->now_us - r->evictions.applied_us);
 }
 
 /* True if this node's own disk may be why a write of `bytes` was refused. The margin covers the writes in flight. */
@@ -128,35 +112,50 @@ static bool disk_lacks(const struct node *n, const struct replica *r, uint64_t b
     return replica_disk_full(n, r) || (n->disk_total && room <= bytes);
 }
 
-/* Returns the size of the uploads that are in doubt for the client. `of_disk` includes those of the node's other
- * groups. Their leaders may see signs of life that are not logged, so they count only for VERDICT_US after a spell
- * begins. */
-static uint64_t doubtful_bytes(const struct node *n, const struct replica *r, uint64_t client, bool of_disk)
+struct refusal {
+    const struct replica *leader;
+    uint64_t client, bytes;
+    bool of_disk; /* The uploads of the node's other groups count, too. */
+};
+
+/* True if the uploads that have been silent for `silence_us` could free enough space. The client's own uploads count
+ * only if they are overdue. */
+static bool silent_uploads_suffice(const struct node *n, struct refusal w, uint64_t silence_us)
 {
-    bool counts_others = of_disk && n->now_us < n->evictions.spell_began_us + VERDICT_US;
     uint64_t bytes = 0;
     for (unsigned i = 0; i < n->n_replicas; i++) {
-        const struct replica *other = n->replicas[i];
-        if (has_machine(other) && (other == r || counts_others))
-            bytes +=
-                kv_doubtful_upload_bytes(other->kv, client, other->evictions.spell_began_us, group_time_us(n, other));
+        const struct replica *r = n->replicas[i];
+        if (has_machine(r) && (r == w.leader || w.of_disk))
+            bytes += kv_doubtful_upload_bytes(r->kv, w.client, silence_us, group_time_us(n, r));
     }
-    return bytes;
+    return bytes && returning_is_expected_with(n, w.leader, bytes, w.bytes);
 }
 
-bool evictions_note_refusal(struct node *n, struct replica *r, const struct kv_request *q, uint64_t bytes)
+/* Returns how long the write must have waited so that too few uploads have been silent since its first refusal (P158).
+ * The wait for overdue uploads of other groups is bounded, because their leaders may see signs of life that are not
+ * logged. */
+static uint64_t doubt_us(const struct node *n, struct refusal w)
 {
-    if (note_client(n, q->client))
-        begin_spell(n);
+    if (!silent_uploads_suffice(n, w, 0))
+        return 0;
+    if (silent_uploads_suffice(n, (struct refusal){w.leader, w.client, w.bytes}, UPLOAD_OVERDUE_US))
+        return SPACE_WAIT_US;
+    uint64_t silence_us = UPLOAD_OVERDUE_US;
+    while (silence_us && !silent_uploads_suffice(n, w, silence_us))
+        silence_us -= SILENCE_STEP_US;
+    return silence_us == UPLOAD_OVERDUE_US ? VERDICT_US : silence_us + 2 * SILENCE_STEP_US;
+}
+
+uint64_t evictions_note_refusal(struct node *n, struct replica *r, const struct kv_request *q, uint64_t bytes)
+{
     kv_upload_refused(r->kv, q, replica_time_us(n, r));
-    bool of_disk = disk_lacks(n, r, bytes);
-    uint64_t doubtful = doubtful_bytes(n, r, q->client, of_disk);
-    if (!doubtful || !returning_is_expected_with(n, r, doubtful, bytes))
-        return n->now_us < n->evictions.returning_until_us;
-    evictions_space_wanted(n, r);
-    if (of_disk)
+    const struct refusal w = {r, q->client, bytes, disk_lacks(n, r, bytes)};
+    uint64_t wait_us = doubt_us(n, w);
+    if (wait_us)
+        evictions_space_wanted(n, r);
+    if (wait_us && w.of_disk)
         n->evictions.wanted_until_us = n->now_us + UPLOAD_OVERDUE_US;
-    return true;
+    return n->now_us < n->evictions.returning_until_us ? SPACE_WAIT_US : wait_us;
 }
 
 void evictions_want(struct node *n, uint64_t gid, uint32_t shard, uint64_t id)

@@ -14,21 +14,15 @@
 
 #include "node/node.h"
 
-/* A *spell* begins when this node refuses a client for lack of space, unless it has refused that client lately. From
- * then on, each upload of another client is in doubt until it shows a sign of life. */
 struct node_evictions {
-    uint64_t spell_began_us;
     uint64_t wanted_until_us;    /* This node's disk needs the space of idle uploads until this time. */
     uint64_t next_look_us;       /* When to look next for moves and copies that wait. */
     uint64_t stalled_since_us;   /* Since then a move to this node has waited while no other one ran. 0: none waits. */
     uint64_t returning_until_us; /* Until this time, the returning space may lack the last evicted upload. */
-    struct refused_client {
-        uint64_t client, until_us;
-    } refused[32]; /* While all places are in use, a refusal of another client begins no spell. */
 };
 
 struct replica_evictions {
-    uint64_t spell_began_us;  /* The group's time when the node's last spell began. */
+    uint64_t applied_us;      /* When the replica applied its last command. */
     uint64_t wanted_until_us; /* A refused write or a member needs the space of idle uploads until this time. */
     uint64_t urgent_until_us; /* evictions_are_urgent() is true until this time. */
     uint64_t last_tick_us;    /* The replica's last tick as a leader. */
@@ -39,13 +33,13 @@ void evictions_tick(struct node *n, struct replica *r);
 /* True if the leader has just evicted an upload because a disk lacks space. The upload's space must then be
  * reclaimed early, because deleted data normally stays for longer than a writer waits for space. */
 bool evictions_are_urgent(const struct node *n, const struct replica *r);
-/* Notes that a leader has refused `q` for lack of space. True: the request should wait, because deleted data and the
- * uploads that are in doubt may free enough space for `bytes` more bytes. */
-bool evictions_note_refusal(struct node *n, struct replica *r, const struct kv_request *q, uint64_t bytes);
+/* Notes that a leader has refused `q` for lack of space. Returns how long the write should wait, counted from its first
+ * refusal, for uploads whose eviction may free enough space for `bytes` more bytes (kv/space_refusal.h). */
+uint64_t evictions_note_refusal(struct node *n, struct replica *r, const struct kv_request *q, uint64_t bytes);
 /* True if this node's disk needs the space of the idle uploads of the group of `r`. */
 bool evictions_disk_wants_space(const struct node *n, const struct replica *r);
 void evictions_space_wanted(const struct node *n, struct replica *r); /* Another member of the group has said so. */
-void evictions_applied(struct node *n);                               /* A replica has evicted an upload. */
+void evictions_applied(struct node *n, struct replica *r, bool has_evicted); /* After each command. */
 /* The quota of a credential (auth/quota.h) needs the space of this idle upload. */
 void evictions_want(struct node *n, uint64_t gid, uint32_t shard, uint64_t id);
 

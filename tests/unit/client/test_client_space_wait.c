@@ -1,29 +1,39 @@
 /* Changes that find the disks full while space is about to be freed: on a shared mount, and on a volume. */
 #include "tests/unit/volume_rig.h"
 
+#include "kv/space_refusal.h"
 #include "kv/volume/batch.h"
 
 #define WAIT_US_MAX (60 * SECOND)
 
 /* ---- the client engine ---- */
 
-static uint64_t submit_append(struct fake *f, bool waits_for_space, uint64_t deadline_us)
+static uint64_t submit_append_again(struct fake *f, bool waits_for_space, uint64_t deadline_us)
 {
     struct kv_request q = {.op = KV_APPEND, .key = bytes_str(fake_key(0, 0)), .data = bytes_str("x"), .mode = 0644};
-    fake_know_shard(f, 0);
     struct client_request request = {CLIENT_KV, deadline_us, .kv = &q, .waits_for_space = waits_for_space};
     uint64_t id = client_submit(f->c, &request, f->now);
     fake_drain(f);
     return id;
 }
 
-static void refuse_last(struct fake *f, bool space_is_coming)
+static uint64_t submit_append(struct fake *f, bool waits_for_space, uint64_t deadline_us)
+{
+    fake_know_shard(f, 0);
+    return submit_append_again(f, waits_for_space, deadline_us);
+}
+
+static void refuse_last_with(struct fake *f, struct kv_reply refusal)
 {
     struct fake_sent sent = *fake_last(f);
-    struct msg m = {.kind = MSG_KV_REPLY, .id = sent.m.id, .cluster = f->view.cluster};
-    m.kv_reply = (struct kv_reply){.err = RGKV_NO_SPACE, .more = space_is_coming};
+    struct msg m = {.kind = MSG_KV_REPLY, .id = sent.m.id, .cluster = f->view.cluster, .kv_reply = refusal};
     fake_forget(f);
     fake_receive(f, sent.addr, &m);
+}
+
+static void refuse_last(struct fake *f, bool space_is_coming)
+{
+    refuse_last_with(f, (struct kv_reply){.err = RGKV_NO_SPACE, .more = space_is_coming});
 }
 
 static void await_copy(struct fake *f)
@@ -55,6 +65,21 @@ static void a_request_waits_only_if_it_may_and_space_is_coming(void **state)
     assert_int_equal(refuse_until_done(f, submit_append(f, false, 0), true), 0);
     f = fake_connected();
     assert_in_range(refuse_until_done(f, submit_append(f, true, 0), true), SPACE_WAIT_US, WAIT_US_MAX);
+}
+
+static void each_request_waits_from_its_own_first_refusal(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    for (unsigned i = 0; i < 2; i++) {
+        uint64_t id = submit_append_again(f, true, 0), start_us = f->now;
+        for (refuse_last_with(f, space_refusal(SECOND)); !fake_is_done(f, id);
+             refuse_last_with(f, space_refusal(SECOND)))
+            await_copy(f);
+        assert_int_equal(fake_outcome(f, id)->err, RGKV_NO_SPACE);
+        assert_in_range(f->now - start_us, SECOND, SECOND + SECOND / 4);
+    }
+    fake_free(f);
 }
 
 static void the_wait_does_not_count_against_a_timeout(void **state)
@@ -151,6 +176,15 @@ static void a_write_gets_no_space_before_its_timeout(void **state)
     assert_in_range(w->now_us - start_us, timeout_us / 2, timeout_us - SECOND);
 }
 
+static void a_write_waits_for_as_long_as_the_refusal_says(void **state)
+{
+    uint64_t start_us = w->now_us;
+    w->space_is_coming = false;
+    w->space_wait_us = SECOND;
+    assert_int_equal(world_await(w, &written).err, RGKV_NO_SPACE);
+    assert_in_range(w->now_us - start_us, SECOND, SECOND + SECOND / 2);
+}
+
 static void a_write_does_not_wait_if_no_space_is_coming(void **state)
 {
     uint64_t start_us = w->now_us;
@@ -165,6 +199,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_request_waits_only_if_it_may_and_space_is_coming),
+        cmocka_unit_test(each_request_waits_from_its_own_first_refusal),
         cmocka_unit_test(the_wait_does_not_count_against_a_timeout),
         cmocka_unit_test(a_waiting_request_does_not_hold_the_session_back),
         VOLUME_TEST(a_deletion_passes_a_waiting_write_which_then_succeeds),
@@ -172,6 +207,7 @@ int main(void)
         VOLUME_TEST(a_write_outlasts_slow_compactions),
         cmocka_unit_test_prestate_setup_teardown(a_write_gets_no_space_before_its_timeout, begin_write, end_world,
                                                  &timeout_us),
+        VOLUME_TEST(a_write_waits_for_as_long_as_the_refusal_says),
         VOLUME_TEST(a_write_does_not_wait_if_no_space_is_coming),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -520,7 +520,7 @@ static void an_older_format_evicts_nothing(void **state)
     stage_noise(r, &s, BIG);
     r->time_us += UPLOAD_IDLE_US;
     assert_int_equal(next_victim(r, UPLOAD_IDLE_US), 0);
-    assert_int_equal(kv_doubtful_upload_bytes(r->kv, 0, r->time_us, r->time_us), 0);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, 0, 0, r->time_us), 0);
     assert_int_equal(evict(r, s.id), RGKV_INVALID);
     rig_free(r);
 }
@@ -532,14 +532,15 @@ static void an_upload_is_in_doubt_until_its_next_sign_of_life(void **state)
     const uint64_t other = r->client + 1;
     stage_noise(r, &s, BIG);
     const uint64_t full_us = r->time_us += SECOND;
-    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), BIG);
-    assert_int_equal(kv_doubtful_upload_bytes(r->kv, r->client, full_us, r->time_us), 0);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, r->time_us - full_us, r->time_us), BIG);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, r->client, r->time_us - full_us, r->time_us), 0);
+    r->time_us += SECOND;
     assert_int_equal(stage_add(r, &s, 0, bytes_str("x")), RGKV_OK);
-    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), 0);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, r->time_us - full_us, r->time_us), 0);
     r->time_us += UPLOAD_IDLE_US;
-    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), BIG);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, r->time_us - full_us, r->time_us), BIG);
     kv_upload_refused(r->kv, &(struct kv_request){.op = KV_UPLOAD_WRITE, .client = r->client, .upload = s}, r->time_us);
-    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, full_us, r->time_us), 0);
+    assert_int_equal(kv_doubtful_upload_bytes(r->kv, other, r->time_us - full_us, r->time_us), 0);
     assert_int_equal(next_victim(r, UPLOAD_IDLE_US), 0);
     rig_free(r);
 }
