@@ -152,7 +152,7 @@ struct own_file {
     struct own_file *prev_unused, *next_unused; /* In locker.unused. `prev_unused` is NULL outside. */
 };
 
-enum request_kind { REQUEST_UPDATE, REQUEST_RENEW, REQUEST_CLOSE, REQUEST_SETTLE };
+enum request_kind { REQUEST_UPDATE, REQUEST_RENEW, REQUEST_CLOSE, REQUEST_SETTLE, REQUEST_LOST };
 struct lock_request {
     uint64_t id;
     UT_hash_handle hh;

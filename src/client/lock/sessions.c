@@ -125,12 +125,23 @@ void own_session_lose_root(struct locker *l)
             lose(l, s);
 }
 
+/* Tells the shard that the mount grants no more locks under the session, so that an operator's `end` need not wait for
+ * the lease (P159). The shard refuses the session's writes already, so no barrier is needed. */
+static void confirm_loss(struct locker *l, const struct own_session *s)
+{
+    struct lock_request *r = lock_request_new(l, REQUEST_LOST, KV_LOCK_CLOSE, (uint32_t)s->key.shard);
+    lock_target_put(&r->data, &(struct lock_target){.client = client_id(l->engine), .token = s->key.token});
+    lock_request_submit(l, r, LEASE_EXPIRY_US);
+}
+
 void own_session_lose(struct locker *l, struct own_session *s)
 {
     if (s->lost || s->close != CLOSE_NONE)
         return;
-    if (s->dir == LOCK_ROOT)
+    if (s->dir == LOCK_ROOT) {
         own_session_lose_root(l);
-    else
-        lose(l, s);
+        return;
+    }
+    lose(l, s);
+    confirm_loss(l, s);
 }

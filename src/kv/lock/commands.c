@@ -227,7 +227,7 @@ static void claim_stop_waiting(struct op *o, struct claim *c)
 
 static void holder_expire(struct op *o, struct holder *h)
 {
-    if (h->session.dir != LOCK_ROOT && !fencing_misses_rename(o->k, &h->session)) {
+    if (h->session.dir != LOCK_ROOT && !h->session.revoked && !fencing_misses_rename(o->k, &h->session)) {
         holder_delete(o, h);
         return;
     }
@@ -240,6 +240,16 @@ static void holder_expire(struct op *o, struct holder *h)
         done = n->key;
         claim_stop_waiting(o, CONTAINER_OF(n, claim, in_contended));
     }
+}
+
+/* Ends a session whose mount grants no more locks: the mount has said so, or its lease has run out. */
+static void holder_end_lease(struct op *o, struct holder *h)
+{
+    if (h->session.revoked) {
+        h->session.revoked = false;
+        holder_store(o->k, h);
+    }
+    holder_expire(o, h);
 }
 
 static struct lock_target target_of(const struct kv_request *q)
@@ -257,17 +267,21 @@ enum rgkv_err lock_close(struct op *o)
         return RGKV_NOT_PERMITTED;
     struct holder *h = holder_find(o->k->locks, o->q->shard, target.client, target.token);
     if (h && fencing_misses_rename(o->k, &h->session))
-        holder_expire(o, h);
+        holder_end_lease(o, h);
     else if (h)
         holder_delete(o, h);
     return RGKV_OK;
 }
 
+/* Fences the client's sessions at once. Its mount may still grant locks from its holdings, so the sessions keep them,
+ * and the files cannot leave the fenced directories (P159). A session in the root is fenced in all directories. */
 void lock_end_client(struct op *o)
 {
     uint64_t client = target_of(o->q).client, token = 0;
     for (struct holder *h; (h = holder_after(o->k->locks, o->q->shard, client, token));) {
         token = h->session.token;
+        if (o->k->format >= FORMAT_FOLLOWERS && session_is_of_directory(&h->session) && !h->session.ending)
+            h->session.revoked = true;
         holder_expire(o, h);
     }
 }
@@ -309,12 +323,12 @@ enum rgkv_err lock_end_lease(struct kv *k, const struct kv_request *q, struct kv
         return RGKV_OK;
     }
     struct holder *h = holder_find(k->locks, q->shard, target.client, target.token);
-    if (!h || h->session.ending != (q->op == KV_LOCK_BARRED))
+    if (!h || session_has_lease(&h->session) == (q->op == KV_LOCK_BARRED))
         return RGKV_OK;
-    if (h->session.ending)
+    if (q->op == KV_LOCK_BARRED)
         holder_delete(&o, h);
     else
-        holder_expire(&o, h);
+        holder_end_lease(&o, h);
     op_advance(&o);
     return RGKV_OK;
 }

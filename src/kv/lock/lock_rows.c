@@ -4,6 +4,7 @@
 #define ROW_KIND_BYTES 3u /* Of a key: the shard and the kind. */
 #define SESSION_BARRED 1u
 #define SESSION_HAS_SILENCE 2u
+#define SESSION_REVOKED 4u
 #define CLAIM_SHARED_ONLY 1u
 #define CLAIM_EXACT 2u
 #define CLAIM_HEAD_BYTES 40u
@@ -54,7 +55,8 @@ void holder_store(struct kv *k, const struct holder *h)
     buf_put_le64(out, s->dir);
     buf_put_le64(out, s->root_epoch);
     buf_put_u8(out, s->ending);
-    buf_put_u8(out, (s->barred ? SESSION_BARRED : 0) | (s->silence_us ? SESSION_HAS_SILENCE : 0));
+    buf_put_u8(out, (s->barred ? SESSION_BARRED : 0) | (s->silence_us ? SESSION_HAS_SILENCE : 0) |
+                        (s->revoked ? SESSION_REVOKED : 0));
     if (s->silence_us)
         buf_put_le32(out, s->silence_us);
     if (s->dir == LOCK_VOLUME)
@@ -74,9 +76,11 @@ static bool session_decode(struct bytes key, struct bytes value, struct lock_ses
     ret_s->dir = read_le64(&r);
     ret_s->root_epoch = read_le64(&r);
     ret_s->ending = read_at_most(&r, 1, ret_s->dir == LOCK_ROOT || session_is_of_directory(ret_s));
-    unsigned flags = read_at_most(&r, 1, SESSION_BARRED | SESSION_HAS_SILENCE);
+    unsigned flags = read_at_most(&r, 1, SESSION_BARRED | SESSION_HAS_SILENCE | SESSION_REVOKED);
     ret_s->barred = flags & SESSION_BARRED;
     r.ok &= !ret_s->barred || ret_s->dir == LOCK_ROOT;
+    ret_s->revoked = flags & SESSION_REVOKED;
+    r.ok &= !ret_s->revoked || (ret_s->ending && ret_s->dir != LOCK_ROOT);
     if (flags & SESSION_HAS_SILENCE) {
         ret_s->silence_us = read_at_most(&r, 4, LEASE_EXPIRY_US);
         r.ok &= ret_s->silence_us > 0;
@@ -220,7 +224,8 @@ bool lock_row_valid(uint32_t format, struct bytes key, struct bytes value)
     if (key.data[2] == ROW_LOCK_SESSION)
         return session_decode(key, value, &session) && (format >= FORMAT_RECOVERY || !session.silence_us) &&
                (format >= FORMAT_RESERVES || !session.ending || session.dir == LOCK_ROOT) &&
-               (format >= FORMAT_VOLUMES || session.dir != LOCK_VOLUME);
+               (format >= FORMAT_VOLUMES || session.dir != LOCK_VOLUME) &&
+               (format >= FORMAT_FOLLOWERS || !session.revoked);
     bool valid = claim_key_decode(key, &token, &ino) && claim_decode(value, &c) &&
                  (format >= FORMAT_RECOVERY || (!claim_has_mapping(&c) && !c.parent)) &&
                  (format >= FORMAT_ABSENCES || (!c.is_exact && !claim_is_empty(&c)));

@@ -35,12 +35,15 @@ struct lock_session {
     uint64_t root_epoch; /* LOCK_ROOT */
     struct bytes host;
     bool ending;         /* It is lost, and waits for KV_LOCK_BARRED in the root, or else for its open renames. */
+    bool revoked;        /* An operator has made it `ending`, and its mount may still trust the lease (P159). */
     bool barred;         /* It is in the root, and this shard has barred its epoch. Renewals report it as lost. */
     uint32_t silence_us; /* No renewal was confirmed for at least so long (silence.h). At most LEASE_EXPIRY_US. */
     uint32_t n_claims;
     uint32_t n_recalled; /* Its claims that conflict with a waiting want, or that a rename has recalled. */
     struct session_volume volume;
 };
+/* True while the session waits for the end of its lease. */
+static inline bool session_has_lease(const struct lock_session *s) { return !s->ending || s->revoked; }
 static inline bool session_owns_volume(const struct lock_session *s)
 {
     return s->dir == LOCK_VOLUME && !s->volume.taking;

@@ -116,13 +116,13 @@ static bool is_rollback(const struct replica *r, const struct lock_session *s)
 static uint64_t expiry_us(const struct replica *r, const struct lock_session *s, const struct lease *lease)
 {
     uint64_t recalled_us = MUTANT(margin) ? LEASE_TRUST_US / 4 : LEASE_EXPIRY_US;
-    if (!lease || s->ending || leases_is_expiring(r, s))
+    if (!lease || !session_has_lease(s) || leases_is_expiring(r, s))
         return UINT64_MAX;
     if (session_owns_volume(s) && (is_rollback(r, s) || MUTANT(volume_unwanted))) /* V15 */
         return lease->heard_us + recalled_us;
     if (session_owns_volume(s)) /* V2 */
         return lease->wanted_us >= lease->heard_us + recalled_us ? lease->wanted_us : UINT64_MAX;
-    bool delays_others = s->n_recalled || lease->owns_files || s->volume.taking;
+    bool delays_others = s->n_recalled || lease->owns_files || s->volume.taking || s->revoked;
     return lease->heard_us + (delays_others ? recalled_us : LEASE_ABANDONED_US);
 }
 

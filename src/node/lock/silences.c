@@ -76,7 +76,7 @@ void silences_tick(struct node *n, struct replica *r)
     bool is_full = replica_disk_full(n, r);
     for (const struct lock_session *s = NULL; (s = leases_next_session(r, s, &position));) {
         const struct lease *lease = leases_find(l, s->shard, s->token);
-        if (lease && !s->ending)
+        if (lease && session_has_lease(s))
             plan_session(&p, l, lease, s, is_full);
     }
     l->silences_due_us = p.due_us;

@@ -165,11 +165,23 @@ static bool is_contested_at(const struct program *p, unsigned position, enum loc
     return false;
 }
 
+/* True if the call has met a claim that an operator has ended, and that its mount had not given up yet (P159). */
+static bool meets_revoked_claim(const struct program *p)
+{
+    for (unsigned i = 0; i < p->mount->sim->locks->n_mounts; i++) {
+        const struct session *both[] = {p->file->claims[i], p->file->lost[i]};
+        for (size_t k = 0; k < ARRAY_LEN(both); k++)
+            if (both[k] && both[k]->kept_until_us > p->call.began_us)
+                return true;
+    }
+    return false;
+}
+
 /* A mapping makes all locks of its mount on that file conflict with all others. */
 static void check_refusal(const struct program *p, const char *what)
 {
     struct span span = p->file->was_mapped ? (struct span){0, POSITIONS - 1, LOCK_EXCLUSIVE} : span_wanted(p);
-    if (!all_are_healthy_since(p->mount->sim->locks, recovery_before(p->call.began_us)))
+    if (!all_are_healthy_since(p->mount->sim->locks, recovery_before(p->call.began_us)) || meets_revoked_claim(p))
         return;
     for (unsigned i = span.first; i <= span.last; i++)
         if (is_contested_at(p, i, span.type))
@@ -206,7 +218,8 @@ static void check_gone(const struct program *p)
 
 static void check_error(const struct program *p, int err)
 {
-    bool may_time_out = p->mount->timeout_us && !mount_is_healthy_since(p->mount, recovery_before(p->call.began_us));
+    bool may_time_out = p->mount->timeout_us && (!mount_is_healthy_since(p->mount, recovery_before(p->call.began_us)) ||
+                                                 meets_revoked_claim(p));
     bool is_unlock = p->call.kind != LOCK_CALL_MAP && !p->call.span.type;
     if (err == EIO && !is_unlock)
         sessions_check_loss(p->mount, 1u << p->file->dir | 1u << p->name.dir, p->file, p->call.began_us,

@@ -105,21 +105,40 @@ static bool is_in_use(const struct session *session)
     return false;
 }
 
-static void session_ended(struct sim *s, struct session *session, enum kv_op op)
+static bool clock_has_jumped(struct sim *s)
+{
+    sessions_watch_clocks(s);
+    return s->locks->jumped_us && s->now_us < s->locks->jumped_us + JUMP_US;
+}
+
+static void session_ended(struct sim *s, struct session *session, enum kv_op op, uint32_t format)
 {
     struct sim_mount *m = session->mount;
-    sessions_watch_clocks(s);
-    bool jumped = s->locks->jumped_us && s->now_us < s->locks->jumped_us + JUMP_US;
+    bool jumped = clock_has_jumped(s);
     session->ended_us = s->now_us;
     session->end = op == KV_LOCK_CLOSE           ? SESSION_CLOSED
                    : op == KV_LOCK_END || jumped ? SESSION_BROKEN
                                                  : SESSION_EXPIRED;
+    session->may_grant_on = jumped || (op == KV_LOCK_END && (session->dir == DIR_ROOT || format < FORMAT_FOLLOWERS));
     sim_trace(s, "log: session %u:%llu of m%u ends by operation %u", session->shard, (unsigned long long)session->token,
               m->index, op);
     check_renewal(session);
     if (session->end == SESSION_EXPIRED && is_in_use(session) && mount_is_healthy_since(m, recovery_before(s->now_us)))
         sim_fail(s, "locks: m%u is healthy, and loses the locks of session %u:%llu", m->index, session->shard,
                  (unsigned long long)session->token);
+}
+
+/* Follows a session that an operator has ended, for as long as the shard keeps it for its lease. */
+static void follow_revocation(struct sim *s, const struct kv *k, struct session *session)
+{
+    const struct lock_session *stored = kv_lock_session(k, session->shard, session->token);
+    if (stored && stored->revoked) {
+        session->kept_until_us = UINT64_MAX;
+        s->locks->disturbed_us = MAX(s->locks->disturbed_us, s->now_us);
+    } else if (session->kept_until_us == UINT64_MAX) {
+        session->kept_until_us = s->now_us;
+        session->may_grant_on |= clock_has_jumped(s);
+    }
 }
 
 void sessions_applied(struct sim *s, const struct kv *k, const struct kv_request *q)
@@ -137,7 +156,9 @@ void sessions_applied(struct sim *s, const struct kv *k, const struct kv_request
         bool is_named = session->shard == q->shard && client_id(session->mount->caller->client) == target.client &&
                         (q->op == KV_LOCK_END || session->token == target.token);
         if (is_named && !session->end)
-            session_ended(s, session, q->op);
+            session_ended(s, session, q->op, kv_format(k));
+        if (is_named)
+            follow_revocation(s, k, session);
     }
 }
 
@@ -166,7 +187,7 @@ void sessions_check_grant(struct sim_mount *m, const struct file *f, struct sess
     struct sim *s = m->sim;
     struct session *older;
     uint64_t confirmed_us = 0;
-    if (session->end && session->end != SESSION_BROKEN)
+    if (session->end && !session->may_grant_on && session->kept_until_us != UINT64_MAX)
         sim_fail(s, "locks: m%u grants a lock on %llx, but its session has ended", m->index,
                  (unsigned long long)f->ino);
     if (!session->confirmed_us || s->now_us > session->confirmed_us + TRUST_US)

@@ -300,6 +300,29 @@ static void lock_survives(struct sim *s, void (*change)(struct sim *s, const str
     mounts_end(s);
 }
 
+/* The mount cannot hear that an operator has ended its locks, and grants one from its holdings. If the file left its
+ * directory by then, no fence would cover the program's writes beside the new name. */
+static void operator_ends_deaf_mount(struct sim *s)
+{
+    struct cast c = begin(s, DIR_A, 0);
+    unlock(c.holder);
+    outage_cut(s, c.holder->mount->caller, 0, ALL_MACHINES);
+    mount_end_locks_of(c.rival->mount, c.holder->mount);
+    mount_drain(c.rival->mount);
+    pass(s, PROMPT_MS / 2);
+    const struct write *rename = write_begin(c.rival, (struct change){WRITE_RENAME, c.name, {DIR_B, 0}}, 0);
+    pass(s, PROMPT_MS);
+    lock(c.holder, FLOCK);
+    check(s, !rename->order, "the file stays in the fenced directory while the mount grants locks");
+    if (s->seed % 3)
+        (s->seed % 3 == 1 ? replace_leader : move_shard)(s, &c);
+    await(c.rival, TAKEOVER_MS, "the rename");
+    check(s, rename->order, "the file moves when the lease has run out");
+    outage_cut(s, c.holder->mount->caller, 0, 0);
+    write_ends(c.holder, slot_of(&c), RGKV_FENCED, "the old holder is fenced");
+    mounts_end(s);
+}
+
 static void lock_and_election(struct sim *s) { lock_survives(s, replace_leader); }
 static void lock_and_move(struct sim *s) { lock_survives(s, move_shard); }
 
@@ -920,5 +943,7 @@ const struct scenario scenarios_locks[] = {
      true},
     {"K39", "A lock that an absent mount only waits for does not end its session", 9, -1, SCRIPT(absent_mount_waits),
      true},
+    {"K40", "The locks that an operator ends pass on only when their mount grants no more", 9, -1,
+     SCRIPT(operator_ends_deaf_mount), true},
     {0},
 };

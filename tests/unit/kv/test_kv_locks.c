@@ -218,7 +218,7 @@ static void the_last_recall_of_a_status_spans_those_that_do_not_fit(void **state
 
 static void the_end_of_a_directory_session_passes_its_locks_on(void **state)
 {
-    static const enum kv_op ends[] = {KV_LOCK_CLOSE, KV_LOCK_END, KV_LOCK_EXPIRE};
+    static const enum kv_op ends[] = {KV_LOCK_CLOSE, KV_LOCK_EXPIRE};
     for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
         want(a, exclusive(0, 0), 0);
         want(b, exclusive(0, 0), 0);
@@ -228,6 +228,28 @@ static void the_end_of_a_directory_session_passes_its_locks_on(void **state)
         assert_true(is_delegated(b) && b->status.revision > before);
         assert_null(session_of(a));
         assert_int_equal(try_want(a, shared(0, 0), 0), RGKV_FENCED);
+        give_up(b);
+    }
+}
+
+static void an_operator_fences_at_once_but_the_holdings_stay_until_the_lease_ends(void **state)
+{
+    static const enum kv_op ends[] = {KV_LOCK_CLOSE, KV_LOCK_EXPIRE};
+    for (size_t i = 0; i < ARRAY_LEN(ends); i++) {
+        want(a, exclusive(0, 0), 0);
+        want(b, exclusive(0, 0), 0);
+        struct lock_target target = {a->client, {a->update.token}};
+        on_session(a, KV_LOCK_END);
+        on_session(a, KV_LOCK_END);
+        on_session(a, KV_LOCK_BARRED);
+        rig_reopen(r);
+        assert_int_equal(state_now(b), WANT_RECALLING);
+        assert_int_equal(try_want(a, shared(0, 0), 0), RGKV_FENCED);
+        a->update.token = target.token;
+        on_session(a, ends[i]);
+        assert_true(is_delegated(b));
+        assert_null(session_of(a));
+        a->update.token = 0;
         give_up(b);
     }
 }
@@ -547,6 +569,7 @@ int main(void)
         TEST(a_want_beyond_the_limit_of_holdings_is_refused),
         TEST(the_last_recall_of_a_status_spans_those_that_do_not_fit),
         TEST(the_end_of_a_directory_session_passes_its_locks_on),
+        TEST(an_operator_fences_at_once_but_the_holdings_stay_until_the_lease_ends),
         TEST(a_client_cannot_use_the_token_of_another),
         TEST(an_update_with_a_token_creates_no_claim),
         TEST(an_ending_root_session_keeps_its_holdings_until_it_is_barred),

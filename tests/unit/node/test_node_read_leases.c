@@ -300,8 +300,8 @@ static void a_lock_is_not_granted_while_its_shard_has_a_recall(void **state)
     mount_lock(s, CAROL, t.file);
     bob_writes(s, "d/f");
     struct buf data = {0};
-    lock_target_put(&data, &(struct lock_target){.client = BOB});
-    mount_request(s, BOB, (struct kv_request){.op = KV_LOCK_END, .shard = t.file.shard, .data = buf_bytes(&data)});
+    lock_target_put(&data, &(struct lock_target){.client = BOB, .token = s->mounts[BOB].status.token});
+    mount_request(s, BOB, (struct kv_request){.op = KV_LOCK_CLOSE, .shard = t.file.shard, .data = buf_bytes(&data)});
     buf_release(&data);
     assert_int_equal(mount_renew(s, CAROL), SESSION_CONFIRMED);
     assert_true(s->mounts[CAROL].data.len == 1 && s->mounts[CAROL].notices == 0);
