@@ -28,13 +28,13 @@ is_led_by() { # GROUP NODE
     awk -v addr="addr=${node_addr[$2]}" '$0 ~ addr " " { print $1 }' "$a/.ctrl/groups/$1/members" \
         >"$a/.ctrl/groups/$1/leader" && [ "$(leader_of "$1")" = "$2" ]
 }
-leave_upload() { # NAME: a mount dies with an unfinished file of 150 MiB in group 101.
+begin_upload() { # NAME: a mount has an unfinished file of 150 MiB in group 101.
     mount_start "$1" hard || exit 1
     copy_begin "$1" "$work/$1/$dead/$1"
     must copy_feed "$1" 150
     must wait_until 60 has_no_pieces_in_flight "$1"
-    kill -KILL "$(mount_pid "$1")"
 }
+leave_upload() { begin_upload "$1" && kill -KILL "$(mount_pid "$1")"; } # NAME
 store() { head -c "$2M" /dev/urandom | dd of="$1" bs=1M iflag=fullblock conv=fsync status=none; } # FILE MIB
 has_moved() { [ "$(attribute group "$far")" = 102 ]; }
 has_room() { [ "$(df -m --output=avail "$work/node1" | tail -n 1)" -gt 330 ]; }
@@ -43,8 +43,11 @@ dead=$(directory_in 101 dead) && near=$(directory_in 102 near) && far=$(director
 must wait_until 30 is_led_by 101 1
 must wait_until 30 is_led_by 102 2
 
-leave_upload first
+# The first refusal must not shorten the wait of the next call (P158).
+begin_upload first
 mount_start db "volume=$near,hard" || exit 1
+check_errno ENOSPC "a living mount keeps its space" fallocate -l 200M "$work/db/reserved"
+kill -KILL "$(mount_pid first)"
 check "a volume of another group can reserve the space" fallocate -l 200M "$work/db/reserved"
 must rm "$work/db/reserved"
 
