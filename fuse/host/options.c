@@ -42,7 +42,7 @@ const char options_usage[] =
     "  -o snapdir=NAME   another name for .snapshots      -o snapdir=none   only .ctrl/snapshots\n"
     "  -o context=LABEL  the SELinux label of all files; also fscontext, defcontext, rootcontext\n"
     "  -o noacl          turn access control lists and file capabilities off\n"
-    "  -o reexport       for a mount that virtiofsd, mergerfs or bindfs shares again\n"
+    "  -o reexport       open files keep no version when their file is replaced\n"
     "  -o nfs            for a mount that an NFS server exports; implies reexport and commit=write\n"
     "  -o nonempty       accept a mount point with files  -o idmap          allow idmapped binds\n"
     "  -o remount        change ro, rw, timeout, hard, cache, cache_size or commit of a mount\n";

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Runs the recipe "Shared directories" of rgkv-vms(7) with virtiofsd and an emulated guest, which takes its commands
-# from the serial line. tests/system/shared/reexport.sh tests the mount's option without a guest.
+# from the serial line. tests/system/shared/follow-layers.sh tests other layers without a guest.
 #
 #     [KERNEL=6.1] tests/long/virtiofs.sh
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1

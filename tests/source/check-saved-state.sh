@@ -46,10 +46,10 @@ fuse/mount/handover/open_file.c
     fuse/shared/open/write_buffer.h write_buffer_mark
     fuse/shared/open/deferred.h deferred
     fuse/shared/open/deferred.h deferred_attrs
-    fuse/shared/open/pin.h pin
+    fuse/shared/open/pin.h pin awaits_end outdated
     fuse/shared/open/freshness.h freshness checking_at checked_at reader_process pages_dropped next
     fuse/shared/open/freshness.h file_state
-    fuse/shared/open/version.h read_version
+    fuse/shared/open/version.h read_version reader
     fuse/core/caller/users.h users
     fuse/core/caller/uring.h uring_file resuming
     fuse/core/caller/uring.h uring_stream refused_at refusals

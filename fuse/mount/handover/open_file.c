@@ -121,7 +121,7 @@ static void pin_archive(struct archive *a, struct pin *p)
     ARCHIVE_NUMBER(a, 1, p->set);
     ARCHIVE_NUMBER(a, 2, p->version);
     ARCHIVE_NUMBER(a, 3, p->size);
-    ARCHIVE_NUMBER(a, 4, p->base);
+    ARCHIVE_NUMBER(a, 4, p->origin);
     ARCHIVE_NUMBER(a, 5, p->mtime_ns);
     ARCHIVE_NUMBER(a, 6, p->ctime_ns);
     ARCHIVE_NUMBER(a, 7, p->since_us);

@@ -9,7 +9,7 @@
 #include "fuse/core/helper/helper.h"
 #include "fuse/shared/inotify/script.h"
 #include "fuse/shared/open/attr.h"
-#include "fuse/shared/open/version.h"
+#include "fuse/shared/open/shown.h"
 
 #define HELPER_FH UINT64_MAX /* No real file has it (call/fh.h). */
 #define REFRESH_US 1000000u
@@ -65,8 +65,8 @@ static struct fuse_attr attr_of(const struct mount *m, const struct script_reply
     if (n) {
         uint64_t *kernel_size = inode_kernel_size(n, reply->id);
         attr_stat(m, &n->last, n, &st);
-        if (n->dirty || n->orphan || n->nameless || version_has_old_readers(n, &n->last))
-            st.st_size = (off_t)*kernel_size;
+        bool is_stored = !n->dirty && !n->orphan && !n->nameless;
+        st.st_size = (off_t)(is_stored ? shown_kernel_size(m, n, reply->id) : *kernel_size);
         *kernel_size = (uint64_t)st.st_size;
     }
     return (struct fuse_attr){.ino = st.st_ino,

@@ -46,7 +46,7 @@ void attr_seen(struct mount *m, struct inode *n, const struct kv_attr *a)
     } else if (a->version) {
         n->last.version = n->last.base = a->version;
         n->last.size = a->size;
-        n->last.hole_bytes = 0; /* A recorded result does not tell. */
+        n->last.hole_bytes = n->last.origin = 0; /* A recorded result does not tell. */
     }
     inode_is(&m->inodes, n, a->ino);
 }

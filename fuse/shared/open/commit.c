@@ -21,10 +21,7 @@ struct commit_call {
 
 /* ---- committing ---- */
 
-static bool is_in_place(const struct handle *h)
-{
-    return (!h->commit.batch.buffer.whole && !h->commit.batch.upload) || handle_updates(h);
-}
+static bool is_in_place(const struct handle *h) { return !h->commit.batch.buffer.whole && !h->commit.batch.upload; }
 
 /* True if the commit is *late*: it waits for space, and its file is closed. A late commit is conditional on the
  * version, so that it cannot damage newer contents. A fresh value is excluded, because it is sent as Put-if-empty. */

@@ -95,16 +95,32 @@ static void unpin_unused(struct handle *h)
             unpin_version(h, i);
 }
 
+/* Moves an idle reader past changes in place. The store frees the overwritten bytes after a minute, and a later
+ * replacement would otherwise leave the reader without a version. */
+static void follow_changes(struct handle *h, const struct kv_attr *newest)
+{
+    struct pin *pins[HELD_VERSIONS] = {&h->version.pin, &h->version.opened};
+    for (unsigned i = 0; i < HELD_VERSIONS && newest->size > VALUE_INLINE_BYTES; i++) {
+        struct pin *p = pins[i];
+        if (version_needed(h, i) && !p->renew && newest->base > p->version &&
+            !pin_replaced(p, &h->node->lineage, newest))
+            pin_continue(p, newest, 0, BYTES_EMPTY);
+    }
+    heads_update(h);
+}
+
 /* `newest` is NULL if the file is gone. */
 static void pin_replaced_versions(struct handle *h, const struct kv_attr *newest)
 {
     uint64_t *pinned = h->held.pinned;
+    if (newest)
+        follow_changes(h, newest);
     unpin_unused(h);
     for (unsigned i = 0; i < HELD_VERSIONS; i++) {
         const struct pin *p = version_needed(h, i);
         if (!p || p->version == pinned[0] || p->version == pinned[1])
             continue;
-        bool replaced = !newest || (newest->version > p->version && pin_replaced(p, &h->node->lineage, newest));
+        bool replaced = !newest || newest->base > p->version;
         if (replaced && want(h->m, h->node, p->version))
             pinned[pinned[0] != 0] = p->version;
     }

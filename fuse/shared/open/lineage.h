@@ -1,6 +1,6 @@
-/* Decides whether two versions of a file count as one for a reader. They do if only appends and this mount's changes in
- * place lie between them. The store supplies both facts: attr.base, and the base before a change (KV_BASE_BEFORE).
- * Pure. */
+/* The versions of a file between which only appends and this mount's changes in place lie. The kernel's pages are in
+ * step with such changes, so a lock need not drop them. Readers also follow them if the store reports no origin, as
+ * during an upgrade (P155). The store supplies attr.base, and the base before a change (KV_BASE_BEFORE). Pure. */
 #ifndef RGKV_FUSE_LINEAGE_H
 #define RGKV_FUSE_LINEAGE_H
 

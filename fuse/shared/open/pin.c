@@ -10,31 +10,39 @@ void pin_release(struct pin *p)
 
 void pin_drop(struct pin *p)
 {
-    p->set = p->served = p->ended = p->end_seen = p->end_maybe_seen = p->renew = false;
+    p->set = p->served = p->renew = p->outdated = false;
+    p->ended = p->awaits_end = p->end_seen = p->end_maybe_seen = false;
     p->since_us = 0;
     buf_release(&p->head);
 }
 
 bool pin_rests(const struct pin *p, uint64_t now_us)
 {
-    return (!p->served || p->next >= p->size) && now_us - p->used_us > PIN_REST_US;
+    return (!p->served || (p->next >= p->size && !p->awaits_end)) && now_us - p->used_us > PIN_REST_US;
 }
+
+bool pin_is_fresh(const struct pin *p, uint64_t now_us) { return p->since_us && now_us - p->since_us <= PIN_FRESH_US; }
 
 bool pin_replaced(const struct pin *p, const struct lineage *l, const struct kv_attr *a)
 {
-    if (a->version == p->version)
-        return false;
-    return a->version > p->version ? lineage_base(l, a->base) > p->version : lineage_base(l, p->base) > a->version;
+    if (a->version > p->version)
+        return p->size && lineage_base(l, kv_attr_origin(a)) > p->version;
+    return lineage_base(l, p->origin) > a->version;
+}
+
+bool pin_lags(const struct pin *p, const struct kv_attr *a, uint64_t end)
+{
+    return a->base > p->version || (a->size > p->size && end > p->size);
 }
 
 unsigned pin_facts(const struct pin *p, uint64_t offset, uint64_t now_us)
 {
-    bool goes_on = offset == p->next, fresh = p->since_us && now_us - p->since_us <= PIN_FRESH_US;
+    bool goes_on = offset == p->next, fresh = pin_is_fresh(p, now_us);
     if (!p->set)
         return READ_UNPINNED;
-    return (p->renew ? READ_RENEWED : 0) | (fresh ? READ_JUST_OPENED : 0) | (offset ? 0 : READ_AT_START) |
+    return (p->renew ? READ_RENEWED : 0) | (fresh ? READ_JUST_SHOWN : 0) | (offset ? 0 : READ_AT_START) |
            (p->may_write ? READ_MAY_WRITE : 0) | (p->served ? 0 : READ_NOTHING_READ) | (goes_on ? 0 : READ_SEEKS) |
-           (offset >= p->size ? READ_AT_END : 0) | (p->end_seen && goes_on ? READ_END_SEEN : 0);
+           (offset >= p->size ? READ_AT_END : 0) | (p->end_seen ? READ_END_SEEN : 0);
 }
 
 struct kv_range pin_range(uint64_t offset, uint32_t size)
@@ -58,7 +66,7 @@ static void describe(struct pin *p, const struct kv_attr *a)
 {
     p->set = true;
     p->version = a->version;
-    p->base = a->base;
+    p->origin = kv_attr_origin(a);
     p->size = a->size;
     p->head_is_cache = a->size > VALUE_INLINE_BYTES;
     p->hole_bytes = a->hole_bytes;
@@ -104,10 +112,4 @@ void pin_gave(struct pin *p, uint64_t offset, size_t len, enum answer copies)
     p->next = offset + len;
     p->served |= len > 0;
     p->ended = !len;
-}
-
-void pin_sought_end(struct pin *p)
-{
-    if (p->may_write)
-        p->next = UINT64_MAX;
 }

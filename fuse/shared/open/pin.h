@@ -7,22 +7,25 @@
 #include "fuse/shared/open/lineage.h"
 
 #define PIN_HEAD_BYTES_MAX (128u << 10) /* of the value that travels with the open */
-#define PIN_FRESH_US 100000u            /* how long an open's value counts as new for the first read */
+#define PIN_FRESH_US 100000u            /* how long the version of an open or an fstat counts as new */
 #define PIN_REST_US (PIN_FRESH_US / 2)  /* less: the first read is of the version whose size fstat returned */
 
 struct pin {
     bool set;
-    uint64_t version, size, base; /* as in kv_attr, and so are the times */
+    uint64_t version, size; /* as in kv_attr, and so are the times */
+    uint64_t origin;        /* kv_attr_origin */
     uint64_t hole_bytes;
     int64_t mtime_ns, ctime_ns;
-    uint64_t since_us;   /* when the open's value came; 0: a read took it */
+    uint64_t since_us;   /* when an open or an fstat brought the version; 0: a read has followed */
     bool may_write;      /* set once, by the owner: the handle may write as well */
-    uint64_t next;       /* where the last read ended; UINT64_MAX after pin_sought_end */
+    uint64_t next;       /* where the last read ended */
     bool ended;          /* that read returned nothing */
+    bool awaits_end;     /* that read was short, so the program will probably read again to get the end */
     bool end_seen;       /* the program has surely seen that end */
     bool end_maybe_seen; /* an unknown caller got it: the next one is not hidden */
     bool served;         /* bytes of this version were given out */
     bool renew;          /* READ_RENEWED */
+    bool outdated;       /* the store has replaced this version, which therefore changes no more */
     uint64_t used_us;    /* when it was opened, or read last; set by the owner */
     struct buf head;     /* of the value, from 0 */
     bool head_is_cache;  /* the head may be dropped even if it is the whole value (heads.h) */
@@ -33,11 +36,18 @@ static inline bool pin_needs_store(const struct pin *p)
 }
 void pin_release(struct pin *p);
 void pin_drop(struct pin *p);
-/* A program that asks for the size now is not in the middle of reading: it has read nothing or all, a while ago. */
+/* A program that asks for the size now is not in the middle of reading: a while ago it read nothing, or read
+ * all and awaits no end. */
 bool pin_rests(const struct pin *p, uint64_t now_us);
 
-/* True unless the value `a` continues the pinned one, or the other way round. */
+/* True if the version was brought by an open or an fstat a moment ago, and has not been read. */
+bool pin_is_fresh(const struct pin *p, uint64_t now_us);
+
+/* True if a replacement lies between the pinned version and `a`, which may be older. An empty version is never
+ * replaced, because any value continues it. */
 bool pin_replaced(const struct pin *p, const struct lineage *l, const struct kv_attr *a);
+/* True if `a` continues the pinned version, and a read that ends at `end` may give other bytes there. */
+bool pin_lags(const struct pin *p, const struct kv_attr *a, uint64_t end);
 /* The facts (enum read_fact) that the pin knows of a read at `offset`. */
 unsigned pin_facts(const struct pin *p, uint64_t offset, uint64_t now_us);
 /* The bytes to ask for when the pin may move. A small value is taken whole: the store keeps no old version of it. */
@@ -51,8 +61,5 @@ void pin_continue(struct pin *p, const struct kv_attr *a, uint64_t offset, struc
 /* A read at `offset` returned `len` bytes. Linux 6.1 and 6.12 send sendfile and splice as ordinary reads, and hide the
  * first end of the file from a program that `copies` so. */
 void pin_gave(struct pin *p, uint64_t offset, size_t len, enum answer copies);
-/* Call this after lseek(SEEK_END). If the handle may write, its next read counts as READ_SEEKS at any offset. In a live
- * migration without locks, that seek is the only sign that QEMU has taken over a raw image. */
-void pin_sought_end(struct pin *p);
 
 #endif

@@ -17,7 +17,7 @@ static bool reads_old(const struct handle *h, const struct kv_attr *a)
 /* This check avoids a search, since a file may be open many times. */
 bool version_has_old_readers(const struct inode *n, const struct kv_attr *a)
 {
-    return n->opened && (lineage_base(&n->lineage, a->base) > n->opened || a->version < n->opened);
+    return n->opened && (lineage_base(&n->lineage, kv_attr_origin(a)) > n->opened || a->version < n->opened);
 }
 
 void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head)
@@ -215,61 +215,16 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
     return ok;
 }
 
-/* ---- fstat ---- */
+/* ---- open files of one node id ---- */
 
 void version_renew(struct handle *h)
 {
     if (h->version.paged)
         return;
     h->version.pin.renew = true;
-    pin_release(&h->version.opened);
+    if (!version_has_foreign_pages(h))
+        pin_release(&h->version.opened);
 }
-
-/* True if the handle has pages of its version, or has not finished reading it. */
-static bool is_mid_read(const struct handle *h)
-{
-    return h->version.paged || (!h->version.pin.ended && !h->version.pin.renew);
-}
-
-/* The kernel has one size for a node id, and a lock may have moved that on (version_move_pages). */
-static const struct pin *being_read(const struct handle *h)
-{
-    const struct pin *pages = version_of_pages(&h->version);
-    return h->version.paged || pages->version > h->version.pin.version ? pages : &h->version.pin;
-}
-
-static bool shows_old(const struct handle *h, const struct kv_attr *a)
-{
-    return !handle_may_write(h) && being_read(h)->set && pin_replaced(being_read(h), &h->node->lineage, a);
-}
-
-/* True if the calling program has an open file that leaves the old version. The kernel does not say on which file
- * fstat(2) was called. An unread file moves to the newest version here; one that was read to its end first returns
- * EOF. */
-static bool caller_moves_on(const struct call *c, const struct kv_attr *a)
-{
-    bool any = false;
-    for (struct handle *h = c->node->handles; h; h = h->node_next) {
-        if (!is_open(h, c->node_id) || handle_may_write(h) || !handle_used_by(h, call_user(c)))
-            continue;
-        bool rests = pin_rests(&h->version.pin, mount_now_us(c->m));
-        if (rests && !h->version.pin.served)
-            version_renew(h);
-        any |= rests || !is_mid_read(h) || !shows_old(h, a);
-    }
-    return any;
-}
-
-static const struct handle *old_reader(const struct inode *n, uint64_t id, const struct kv_attr *a,
-                                       bool (*counts)(const struct handle *))
-{
-    const struct handle *h;
-    for (h = n->handles; h && !(is_open(h, id) && counts(h) && shows_old(h, a)); h = h->node_next)
-        ;
-    return h;
-}
-
-static bool has_pages(const struct handle *h) { return h->version.paged; }
 
 bool version_has_foreign_pages(const struct handle *self)
 {
@@ -292,31 +247,7 @@ bool version_is_shared(const struct handle *h)
     return h->fresh.buffered || handle_may_write(h) || is_live(h->node, h->node_id);
 }
 
-bool version_caller_writes(const struct call *c)
-{
-    const struct handle *h;
-    for (h = c->node->handles; h && handle_may_write(h) && !(is_open(h, c->node_id) && handle_used_by(h, call_user(c)));
-         h = h->node_next)
-        ;
-    return h && handle_may_write(h);
-}
-
-void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st)
-{
-    const struct inode *n = c->node;
-    if (!version_is_kept(c->m) || value_writer(n, c->node_id) || is_live(n, c->node_id) ||
-        !version_has_old_readers(n, a))
-        return;
-    const struct handle *h = old_reader(n, c->node_id, a, has_pages);
-    if (!h && !caller_moves_on(c, a))
-        h = old_reader(n, c->node_id, a, is_mid_read);
-    if (!h)
-        return;
-    st->st_size = (off_t)being_read(h)->size;
-    st->st_blocks = (blkcnt_t)((being_read(h)->size - being_read(h)->hole_bytes + 511) / 512);
-    st->st_mtim = timespec_of_ns(being_read(h)->mtime_ns);
-    st->st_ctim = timespec_of_ns(being_read(h)->ctime_ns);
-}
+bool version_is_live(const struct inode *n, uint64_t id) { return is_live(n, id) || value_writer(n, id); }
 
 /* ---- reads ---- */
 
@@ -328,6 +259,7 @@ void version_save(struct handle *h)
         return;
     pin_release(&h->version.opened);
     h->version.opened = h->version.pin;
+    h->version.opened.renew = false;
     h->version.pin = (struct pin){.next = h->version.pin.next};
 }
 

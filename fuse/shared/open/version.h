@@ -12,13 +12,14 @@
  *   O_TRUNC, truncate   fail likewise if others read the file or write a value through this id, because the kernel
  *                       drops its pages. A truncation to a size above 0 is a change in place, so readers get that size
  *
- * A value that only grew, or that this mount changed in place, counts as the same: its readers continue in the new
- * version, and the kernel drops the pages that a write changes. A file that is open with O_RDWR is "live": its open
- * files share one id, and its pages show the newest version, as on a local disk. With `cache` the kernel answers
- * lookups itself, and there is only one id. The processes of an LMDB environment also share one id (open/lmdb.h).
+ * A value that grew or was changed in place counts as the same (P155): its readers continue in the new version. The
+ * kernel drops its pages at a write on this mount, and when it learns of a new mtime. A file that is open with O_RDWR
+ * is "live": its open files share one id, and its pages show the newest version, as on a local disk. With `cache` the
+ * kernel answers lookups itself, and there is only one id. The processes of an LMDB environment also share one id
+ * (open/lmdb.h).
  *
- * With `-o reexport` open files keep no version: they read the newest one that the mount has seen. The layer above the
- * mount fills one page cache through the open files of all its clients, so versions would mix there. Each file also has
+ * With `-o reexport` open files keep no version: they read the newest one that the mount has seen. That serves a layer
+ * with its own page cache whose process the mount cannot recognise (shown.h), such as an NFS server. Each file also has
  * only one id: an alias would give NFS clients a handle that becomes stale, and an NFS server does not retry a call
  * after ESTALE. */
 #ifndef RGKV_FUSE_VERSION_H
@@ -31,6 +32,7 @@ struct read_version {
     struct pin pin;    /* The version that the next read uses. */
     struct pin opened; /* The version of the handle's node id, once `pin` has moved on from it. */
     bool paged;        /* The kernel has requested pages. */
+    int reader;        /* The thread that read last, or 0. */
 };
 
 static inline const struct pin *version_of_pages(const struct read_version *v)
@@ -49,26 +51,23 @@ bool version_is_retry(const struct call *c); /* True if the call is such an atte
 bool version_is_kept(const struct mount *m);
 /* Pins the version `a`, which begins with `head`, for a handle that was just opened to read. */
 void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head);
-/* For fstat: if the file was replaced while it is read through this id, puts the old size and times into `st`. */
-void version_shown(const struct call *c, const struct kv_attr *a, struct stat *st);
 /* True if a file may be open to read in a version that `a` has replaced. */
 bool version_has_old_readers(const struct inode *n, const struct kv_attr *a);
-/* True if the caller writes through this id, and so needs the size of the newest version. */
-bool version_caller_writes(const struct call *c);
 
-/* The next read or page uses the newest version, unless the kernel has pages already. Call it when the program gets
- * the size of that version. */
+/* The next read or page uses the newest version, unless the kernel has pages already. */
 void version_renew(struct handle *h);
 /* True if the kernel has pages through another open file with the same node id. */
 bool version_has_foreign_pages(const struct handle *self);
 bool version_has_other_readers(const struct handle *self); /* The same, with or without pages. */
+/* True if the kernel's size for this id belongs to a writer: the file is live, or a hidden value is being written. */
+bool version_is_live(const struct inode *n, uint64_t id);
 /* True if the pages of the handle's node id have no version of their own: the file is live, or -o cache=S. */
 bool version_is_shared(const struct handle *h);
 /* The handle's node id moves to the version `a`, which begins with `head`, and so do all its readers with pages. The
  * others go on reading their versions. True if one with pages has moved: the kernel must drop them. */
 bool version_move_pages(struct handle *h, const struct kv_attr *a, struct bytes head);
-/* True if a read must use the version of the handle's node id: a read of a page, and every read after that. The pin
- * then returns to that version. */
+/* True if a read must use the version of the handle's node id: a read of a page, and the reads after that until
+ * one moves on. The pin then returns to that version. */
 bool version_pin_pages(struct handle *h, bool of_page);
 /* Call it before the pin moves to another version: the kernel may still request pages of the present one. */
 void version_save(struct handle *h);

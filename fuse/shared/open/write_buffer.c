@@ -305,25 +305,26 @@ void write_buffer_take(struct write_buffer *b, struct kv_request *q, struct kv_r
     b->multipart = b->written = true;
 }
 
-static bool grew(const struct write_buffer *b, const struct kv_attr *a)
+/* True if nobody has replaced the value that was truncated here. */
+static bool is_truncated_value(const struct write_buffer *b, const struct kv_attr *a)
 {
     const struct truncated_file *t = &b->truncated;
-    return b->whole && t->version && a->ino == t->ino && a->base <= t->version && a->size >= t->size;
+    return b->whole && t->version && a->ino == t->ino && kv_attr_origin(a) <= t->version;
 }
 
 uint64_t write_buffer_appended(const struct write_buffer *b, const struct kv_attr *a)
 {
-    return !b->written && grew(b, a) ? a->size - b->truncated.size : 0;
+    return !b->written && is_truncated_value(b, a) ? a->size - MIN(a->size, b->truncated.size) : 0;
 }
 
 enum rgkv_err write_buffer_reconcile(struct write_buffer *b, const struct kv_attr *a, struct bytes appended,
                                      bool *ret_done)
 {
     ASSERT(b->whole && !b->written);
-    *ret_done = !grew(b, a);
+    *ret_done = !is_truncated_value(b, a);
     if (*ret_done)
         return RGKV_OK;
-    if (appended.len != a->size - b->truncated.size)
+    if (appended.len != write_buffer_appended(b, a))
         return RGKV_CONFLICT;
     b->n = 0;
     buf_clear(&b->data);

@@ -59,7 +59,8 @@ void write_buffer_clear(struct write_buffer *b);                 /* O_TRUNC, ftr
 void write_buffer_truncate(struct write_buffer *b, const struct truncated_file *what);
 /* The file was truncated here and not written, and has changed before the commit. `a` has its attributes now, and
  * `appended` its bytes from truncated.size on. Appended bytes stay, and so does a value that replaced the truncated
- * one. OK: commit again, unless *ret_done. CONFLICT: the appended bytes do not fit into one request; the buffer is
+ * one. Changes of the truncated bytes count as made before the truncation.
+ * OK: commit again, unless *ret_done. CONFLICT: the appended bytes do not fit into one request; the buffer is
  * unchanged. */
 MUST_USE enum rgkv_err write_buffer_reconcile(struct write_buffer *b, const struct kv_attr *a, struct bytes appended,
                                               bool *ret_done);

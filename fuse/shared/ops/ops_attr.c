@@ -11,6 +11,7 @@
 #include "fuse/core/call/root.h"
 #include "fuse/shared/ops/ops.h"
 #include "fuse/shared/open/orphan.h"
+#include "fuse/shared/open/shown.h"
 #include "fuse/shared/open/siblings.h"
 #include "auth/access.h"
 
@@ -26,16 +27,13 @@ static void reply_absent(struct call *c)
         call_reply_errno(c, ESTALE);
 }
 
-/* A reader of a replaced version sees the old size, unless its program has taken a lock since. */
-static void show_version(const struct call *c, const struct kv_attr *a, struct stat *st)
+/* Replies with attributes that only the caller gets. The kernel does not store a reply that an invalidation has
+ * overtaken, but still returns it from stat(2). */
+static void reply_to_caller_only(struct call *c, const struct stat *st)
 {
-    struct stat newest = *st;
-    version_shown(c, a, st);
-    if (ns_of_timespec(newest.st_mtim) == ns_of_timespec(st->st_mtim) && newest.st_size == st->st_size)
-        return;
-    refresh_before_stat(c, a);
-    *st = newest;
-    version_shown(c, a, st);
+    (void)fuse_lowlevel_notify_inval_inode(c->m->fuse, c->node_id, -1, 0); /* this form never blocks */
+    fuse_reply_attr(c->req, st, 0);
+    call_end(c);
 }
 
 static void reply_with_timeout(struct call *c, const struct stat *st)
@@ -57,29 +55,37 @@ static void reply_failure(struct call *c, const struct client_effect *e)
         call_reply_err(c, e->err, e->why);
 }
 
-/* A file that is open for writing goes on changing after its removal, so its last attributes do not suffice. */
-static void reply_attributes(struct call *c, const struct client_effect *e, bool newest)
+static void reply_stored(struct call *c, const struct kv_reply *r)
+{
+    struct stat st;
+    attr_seen(c->m, c->node, &r->attr);
+    attr_seen_by(c->m, c->node, &r->attr, c->node_id, &st);
+    if (shown_may_be_old(c, &r->attr))
+        refresh_before_stat(c, &r->attr); /* A program that has taken a lock leaves its old version. */
+    shown_by_stat(c, &r->attr, r->data, &st);
+    if (!shown_suits_kernel(c, &r->attr, &st)) {
+        reply_to_caller_only(c, &st);
+        return;
+    }
+    timeouts_for_getattr(c, &r->attr);
+    reply_with_timeout(c, &st);
+}
+
+/* An open file may go on changing after its removal, so its last attributes do not suffice. */
+static void getattr_done(struct call *c, const struct client_effect *e)
 {
     struct inode *n = c->node;
-    struct stat st;
-    if (n->handles && handle_may_write(n->handles) && held_retries(c, n, e))
-        call_ask_node(c, n, &(struct kv_request){.op = KV_STAT}, c->asked);
+    if (held_retries(c, n, e))
+        call_ask_node(c, n, &(struct kv_request){.op = KV_STAT}, getattr_done);
     else if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
         reply_absent(c);
     else if (e->err)
         reply_failure(c, e);
-    else {
-        attr_seen(c->m, n, &e->reply->attr);
-        attr_seen_by(c->m, n, &e->reply->attr, c->node_id, &st);
-        if (!newest)
-            show_version(c, &e->reply->attr, &st);
-        timeouts_for_getattr(c, &e->reply->attr);
-        reply_with_timeout(c, &st);
-    }
+    else if (e->request->op == KV_STAT && shown_needs_bytes(c, &e->reply->attr))
+        call_ask_node(c, n, &(struct kv_request){.op = KV_GET, .length = VALUE_INLINE_BYTES}, getattr_done);
+    else
+        reply_stored(c, e->reply);
 }
-
-static void getattr_done(struct call *c, const struct client_effect *e) { reply_attributes(c, e, false); }
-static void writer_getattr_done(struct call *c, const struct client_effect *e) { reply_attributes(c, e, true); }
 
 void ops_reply_root(struct call *c)
 {
@@ -106,8 +112,6 @@ static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)
         call_reply_err(c, err, why);
     else if (h)
         commit_settle_briefly(h, c, getattr_closed);
-    else if (!c->node->orphan && version_caller_writes(c))
-        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, writer_getattr_done);
     else
         ops_reply_getattr(c);
 }
@@ -119,10 +123,9 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
     if (!c)
         return;
     c->is_getattr = true;
-    /* A GETATTR with a handle may come from lseek(2) with SEEK_END. */
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
-    if (h && !h->fresh.buffered)
-        pin_sought_end(&h->version.pin);
+    if (h && version_is_live(c->node, c->node_id) && version_is_kept(c->m))
+        version_renew(h); /* lseek(2) with SEEK_END returns the kernel's size, which follows the writer. */
     /* A buffered read also asks first. Newer kernels turn each error of a page into EIO. */
     if (h && h->fresh.buffered && lock_file_health(c->m, c->node) == LOCK_LOST)
         lock_report_refused_read(c);

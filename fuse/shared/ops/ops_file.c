@@ -14,6 +14,7 @@
 #include "fuse/shared/open/replaced.h"
 #include "fuse/shared/open/commit_timer.h"
 #include "fuse/shared/open/margins.h"
+#include "fuse/shared/open/shown.h"
 #include "fuse/shared/open/siblings.h"
 #include "fuse/shared/open/unfinished.h"
 
@@ -101,8 +102,10 @@ static void open_reply(struct open_call *c, const struct kv_attr *a, struct byte
 {
     struct handle *h = open_handle(c, c->call.node, a);
     h->node_id = c->call.node_id;
-    if (opens_for_content(c->fi.flags))
+    if (opens_for_content(c->fi.flags)) {
         version_opened(h, a, head);
+        shown_by_open(h, a, head);
+    }
     held_update(h);
     h->dirty.empty = a->size == 0;
     if (c->fi.flags & O_TRUNC && c->fi.flags & O_APPEND) {

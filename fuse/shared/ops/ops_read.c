@@ -72,6 +72,7 @@ static void reply(struct read_call *c, struct bytes data)
     }
     data.len = MIN(data.len, c->size);
     pin_gave(p, c->offset, data.len, data.len || !c->offset ? ANSWER_UNKNOWN : copies(c));
+    p->awaits_end = data.len && data.len < c->size;
     p->used_us = mount_now_us(c->call.m);
     if (c->of_page)
         kept_pages_read(c->h);
@@ -170,18 +171,20 @@ static void follow_lock(struct read_call *c, const struct kv_attr *a, struct byt
 static void use_newest(struct read_call *c, const struct kv_attr *a, uint64_t from, struct bytes data)
 {
     struct pin *p = &c->h->version.pin;
-    bool stays = c->choice == READ_GROWN && p->set && pin_replaced(p, &c->h->node->lineage, a);
+    bool stays = c->choice == READ_FOLLOW && p->set && pin_replaced(p, &c->h->node->lineage, a);
     if (c->last_lock && !stays)
         follow_lock(c, a, from ? BYTES_EMPTY : data);
     if (p->set && !pin_replaced(p, &c->h->node->lineage, a)) {
         pin_continue(p, a, from, data);
     } else if (stays) {
         p->renew = false;
+        p->outdated |= a->version > p->version;
         read_pinned(c);
         return;
     } else {
-        if (!p->renew)
+        if (!p->renew || version_has_foreign_pages(c->h))
             version_save(c->h);
+        c->h->version.paged &= c->of_page || c->last_lock; /* The pages follow at the program's next fstat. */
         pin_take(p, a, from, data, 0);
     }
     reply(c, bytes_from(data, MIN(data.len, c->offset - from)));
@@ -241,16 +244,61 @@ static void read_newest(struct read_call *c)
     }
 }
 
+/* ---- the pinned version, with its later changes ---- */
+
+static void read_following(struct read_call *c);
+
+static void following_checked(struct call *call, const struct client_effect *e)
+{
+    struct read_call *c = (struct read_call *)call;
+    struct pin *p = &c->h->version.pin;
+    if (held_retries(call, c->h->node, e) || (!p->set && e->err != RGKV_CANCELLED)) {
+        read_following(c);
+    } else if (e->err == RGKV_NOT_FOUND) { /* the file is gone: its reader keeps its version */
+        read_pinned(c);
+    } else if (e->err) {
+        reply_error(call, e->err, e->why);
+    } else if (pin_replaced(p, &c->h->node->lineage, &e->reply->attr)) {
+        p->outdated |= e->reply->attr.version > p->version;
+        read_pinned(c);
+    } else if (pin_lags(p, &e->reply->attr, c->seek.whence ? UINT64_MAX : c->offset + c->size)) {
+        read_newest(c);
+    } else {
+        read_pinned(c);
+    }
+}
+
+/* Asks for the attributes first, which a read lease provides without a request. The pin moves only if it must, so
+ * that the prefetched blocks of a growing file stay valid. */
+static void read_following(struct read_call *c)
+{
+    const struct pin *p = &c->h->version.pin;
+    if (!p->set || p->renew || c->last_lock || (c->offset >= p->size && !p->outdated))
+        read_newest(c);
+    else if (p->outdated)
+        read_pinned(c);
+    else
+        call_ask_node(&c->call, c->h->node, &(struct kv_request){.op = KV_STAT}, following_checked);
+}
+
 /* ---- the choice ---- */
+
+/* True if another program's fstat has given the kernel the size of a newer value. sendfile ends at that size. */
+static bool is_resized_in_kernel(const struct handle *h)
+{
+    const struct pin *p = version_of_pages(&h->version);
+    struct inode *n = h->node;
+    return p->set && p->size != n->last.size && *inode_kernel_size(n, h->node_id) == n->last.size;
+}
 
 static unsigned facts_of(struct read_call *c)
 {
     struct handle *h = c->h;
     const struct inode *n = h->node;
     const struct pin *p = &h->version.pin;
-    /* An empty version has no pages, so the kernel asks for those of the value that a writer here has put into it. */
-    if (c->of_page && !version_of_pages(&h->version)->size && n->lineage.replaced > p->version)
+    if (c->of_page && !p->served && is_resized_in_kernel(h))
         version_renew(h);
+    h->version.reader = call_thread(&c->call);
     unsigned facts = refresh_facts(h, call_thread(&c->call), c->of_page);
     c->last_lock = facts & READ_LOCKED ? h->m->shared->refresh.locks : 0;
     c->had_pages = c->last_lock && (h->version.paged || version_has_foreign_pages(h));
@@ -258,14 +306,10 @@ static unsigned facts_of(struct read_call *c)
     facts |= pin_facts(p, c->offset, mount_now_us(h->m));
     if (!p->set)
         return facts;
-    if (paged)
+    if (paged && c->of_page)
         facts |= READ_PAGED;
-    if (c->offset + c->size > p->size && n->last.size > p->size && !pin_replaced(p, &n->lineage, &n->last))
-        facts |= READ_PAST_PAGES;
     if (p->renew && version_has_foreign_pages(h))
         facts |= READ_FOREIGN_PAGES;
-    if (lineage_outdates(&n->lineage, p->version))
-        facts |= READ_CHANGED_HERE;
     if (n->lineage.replaced > p->version)
         facts |= READ_REPLACED_HERE;
     if ((c->of_page || h->m->options->reexport) && !paged && p->version != n->last.version)
@@ -297,8 +341,8 @@ static void read_settled(struct call *call, enum rgkv_err err, const char *why)
     if (follows_writer(c) && unfinished_awaits_writer(call, read_begin))
         return;
     c->sequential = !c->seek.whence && ahead_serves(&c->h->ahead, call->m, &c->h->version.pin, c->offset, c->size);
-    if (c->choice == READ_PINNED && !c->h->node->orphan)
-        read_pinned(c);
+    if (c->choice == READ_FOLLOW && !c->h->node->orphan)
+        read_following(c);
     else
         read_newest(c);
 }

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <utlist.h>
 
+#include "fuse/shared/lock/lanes.h"
+
 struct search_call {
     struct call call;
     uv_work_t work;
@@ -14,6 +16,7 @@ struct search_call {
     uint64_t st_ino;
     bool write;
     struct uring_finding finding;
+    uint64_t size; /* Of the file, if it has grown. */
 };
 
 static struct uring_stream *stream_of(struct handle *h, bool write)
@@ -27,14 +30,61 @@ static void search(uv_work_t *work)
     c->finding = uring_search(c->tid, c->st_ino, c->write);
 }
 
+static void poll_reply(struct call *call, enum rgkv_err err, const char *why)
+{
+    struct handle *h = ((struct search_call *)call)->h;
+    fuse_reply_poll(call->req, POLLIN | POLLOUT);
+    call_end(call);
+    handle_unref(h);
+}
+
+/* True if the value `a` has grown beyond the size that the kernel knows. Only a file without pages and buffered writes
+ * counts, because its size matters to nobody else. */
+static bool has_outgrown_kernel(const struct handle *h, const struct kv_attr *a)
+{
+    struct inode *n = h->node;
+    return h->m->notifier && !n->locks.has_pages && !n->dirty && a->size > *inode_kernel_size(n, h->node_id) &&
+           !(h->version.pin.set && pin_replaced(&h->version.pin, &n->lineage, a));
+}
+
+/* Raises the kernel's size by storing the last byte, which is the only notification that does so. */
+static void end_fetched(struct call *call, const struct client_effect *e)
+{
+    struct search_call *c = (struct search_call *)call;
+    if (e->err || !e->reply->data.len || !has_outgrown_kernel(c->h, &e->reply->attr)) {
+        poll_reply(call, RGKV_OK, "");
+        return;
+    }
+    struct notifier *lane = lane_notifier(call->m, call->node);
+    notifier_store_last_byte(lane, c->h->node_id, c->size, e->reply->data.data[0]);
+    notifier_drop_pages(lane, c->h->node_id);
+    *inode_kernel_size(call->node, c->h->node_id) = c->size;
+    notifier_send(lane, call, poll_reply);
+}
+
+static void size_checked(struct call *call, const struct client_effect *e)
+{
+    struct search_call *c = (struct search_call *)call;
+    if (e->err || !has_outgrown_kernel(c->h, &e->reply->attr)) {
+        poll_reply(call, RGKV_OK, "");
+        return;
+    }
+    c->size = e->reply->attr.size;
+    call_ask_node(call, call->node, &(struct kv_request){.op = KV_GET, .offset = c->size - 1, .length = 1},
+                  end_fetched);
+}
+
+/* The kernel ends the announced read at the size that it knows, so the reply waits until that size is current. */
 static void searched(uv_work_t *work, int status)
 {
     struct search_call *c = work->data;
-    struct handle *h = c->h;
-    uring_announce(stream_of(h, c->write), c->tid, c->finding);
-    fuse_reply_poll(c->call.req, POLLIN | POLLOUT);
-    call_end(&c->call);
-    handle_unref(h);
+    struct inode *n = c->h->node;
+    uring_announce(stream_of(c->h, c->write), c->tid, c->finding);
+    call_node(&c->call, n);
+    if (c->write || !n->ino || n->orphan)
+        poll_reply(&c->call, RGKV_OK, "");
+    else
+        call_ask_node(&c->call, n, &(struct kv_request){.op = KV_STAT}, size_checked);
 }
 
 bool ops_uring_polls(fuse_req_t req, struct fuse_file_info *fi)

@@ -47,7 +47,7 @@ done
 
 # Programs that ask for parts of a file, and readers that have it open.
 check "copy_file_range copies parts, and a reader keeps its version" python3 - "$a" "$b" <<'PY'
-import os, sys
+import os, subprocess, sys
 a, b = sys.argv[1:]
 old = open(a + "/old", "rb").read()
 source, reader = os.open(a + "/old", os.O_RDONLY), open(b + "/third", "rb")
@@ -63,7 +63,7 @@ copied = 0
 while n := os.copy_file_range(source, to, 1 << 30): copied += n
 os.write(to, b"end")
 os.close(to)
-assert copied == len(old) and open(b + "/third", "rb").read() == old + b"end"
+assert copied == len(old) and subprocess.check_output(["cat", b + "/third"]) == old + b"end"
 assert first + reader.read() == old[:70000]
 PY
 done_testing

@@ -77,13 +77,21 @@ def a_reader_and_a_snapshot_keep_the_holes_of_their_version(a, b):
     os.mkdir(f"{top_a}/.snapshots/holes")
     reader = os.open(f"{b}/f", os.O_RDONLY)
     equal(os.read(reader, 1), b"\1")
-    punch(os.open(f"{a}/f", os.O_WRONLY), CHUNK, 16 * TIB)
+    put(f"{a}/f", b"n" * CHUNK)
     equal((os.lseek(reader, 5 * GIB, os.SEEK_DATA), os.read(reader, 1)), (3 * TIB, b"\4"))
     equal(extents(reader), [(0, CHUNK)])  # A pass from the beginning sees the newest version.
     old = f"{top_a}/.snapshots/holes/{os.path.relpath(a, top_a)}/f"
     equal((contents(old), used(old)), (SPARSE, 4 * CHUNK))
     run("cp", old, f"{a}/restored")
     equal(contents(f"{b}/restored"), SPARSE)
+
+@case
+def a_reader_sees_a_hole_that_another_mount_has_punched(a, b):
+    make_sparse(f"{a}/f")
+    reader = os.open(f"{b}/f", os.O_RDONLY)
+    equal(os.read(reader, 1), b"\1")
+    punch(os.open(f"{a}/f", os.O_WRONLY), CHUNK, 16 * TIB)
+    equal((outcome(os.lseek, reader, 5 * GIB, os.SEEK_DATA), os.pread(reader, 1, 3 * TIB)), ("ENXIO", b"\0"))
 
 @case
 def copy_file_range_clones_more_than_one_call_can_copy(a, b):

@@ -89,10 +89,11 @@ mount_stop web
 mount_reader v timeout=60
 exec 5<"$work/v/file"
 wait_until 40 continues_from_node "$(local_reads)" || die "the mount does not read locally"
+echo new >"$work/a/disks/file" && head -c 16K <&5 >>"$work/got" # A version that was replaced cannot change any more.
 node_kill 2
 node_kill 3
-# An fstat, or a read at the end of the file, would need the leader.
+# An fstat, or a second read at the end of the file, would need the leader.
 timeout 90 dd bs=16K count=$((1024 - $(stat -c %s "$work/got") / 16384)) status=none <&5 >>"$work/got"
-check "an open file is read to its end while its group has no quorum" cmp "$work/got" "$work/data"
+check "a replaced version is read to its end while its group has no quorum" cmp "$work/got" "$work/data"
 exec 5<&-
 done_testing

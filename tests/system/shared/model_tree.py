@@ -7,8 +7,7 @@ import os, stat, time
 
 COMPONENT_MAX, VALUE_MAX = 255, 16 << 40
 NOREPLACE, EXCHANGE = 1, 2
-# Kinds of changes. The manual does not say whether truncate(2) to zero is a change in place.
-APPEND, IN_PLACE, REPLACE, EMPTY = "append", "in place", "replace", "empty"
+APPEND, IN_PLACE, REPLACE, EMPTY = "append", "in place", "replace", "empty" # Kinds of changes.
 
 class Fails(Exception):
     def __init__(self, name): self.name = name
@@ -18,17 +17,23 @@ class Node:
     def __init__(self, kind, mode, uid=0, gid=0):
         self.kind, self.mode, self.uid, self.gid = kind, mode, uid, gid
         self.data, self.children, self.target, self.xattrs, self.mtime = b"", {}, "", {}, None
-        self.version = self.base = 0             # base: the last change that was no append
+        self.version = self.base = 0             # base: the last replacement
         self.names = 1
         self.handles = set()
         self.number = None                       # The inode number that a mount showed first.
 
     def changed(self, mount, kind):
         self.version += 1
-        if kind != APPEND: self.base = self.version
+        if kind in (REPLACE, EMPTY): self.base = self.version
         self.mtime = None
         for h in self.handles:
             if h.reads(): h.values.append((self.data, mount, kind))
+
+    def readers(self, mount): return [h for h in self.handles if h.mount == mount and h.reads()]
+
+    def opened(self, mount):
+        """The program has opened the file to read it, so its other descriptors move to the newest version."""
+        for h in self.readers(mount): h.reading = {len(h.values) - 1}
 
 class Handle:
     """An open file: what is staged on it, and the version that it reads."""
@@ -51,26 +56,25 @@ class Handle:
     def reads(self): return self.flags & os.O_ACCMODE != os.O_WRONLY
 
     def same_version(self, index):
-        """The values that a reader of one value may show. It may see growth. It must see its own mount's changes in place,
-        unless the file got a new version since."""
-        first, certain = index, all(kind == APPEND or (mount, kind) == (self.mount, IN_PLACE) for _, mount, kind in self.values[index + 1:])
+        """The values that a reader of one value may show. It must see growth and changes in place, unless the file was
+        replaced since. Any value continues an empty one."""
         for later in range(index + 1, len(self.values)):
-            data, mount, kind = self.values[later]
-            own = mount == self.mount
-            if kind == APPEND or own and kind == IN_PLACE:
-                if own and certain: first = later
-            elif not (own and kind == EMPTY or data.startswith(self.values[later - 1][0])): return range(first, later)
-        return range(first, len(self.values))
+            if self.values[later][2] in (REPLACE, EMPTY) and self.values[later - 1][0]:
+                if not self.values[later][0].startswith(self.values[later - 1][0]): return range(index, later)
+        is_replaced = any(kind in (REPLACE, EMPTY) for _, _, kind in self.values[index + 1:])
+        return range(index if is_replaced else len(self.values) - 1, len(self.values))
 
     def readable(self, at):
         """The indexes of the values that a read at this offset may show."""
         newest = len(self.values) - 1
         replaced_here = [i for i in range(min(self.reading) + 1, newest + 1) if self.values[i][1:] == (self.mount, REPLACE)]
         if self.next is None and not self.wants_newest: return set(range(self.same_version(0)[0], newest + 1))
-        if at == 0 or at != self.next and self.writes() or at == self.next and self.wants_newest: return {newest}
+        if at == 0 or at != self.next and self.writes() or self.wants_newest: return {newest}
         if self.writes() and replaced_here: return set(range(replaced_here[-1], newest + 1))
-        indexes = {i for index in self.reading for i in self.same_version(index)}
-        return indexes | {newest} if self.wants_newest else indexes
+        return {i for index in self.reading for i in self.same_version(index)}
+
+    def is_at_end(self):
+        return self.next is None or self.wants_newest or any(self.next >= len(self.values[i][0]) for i in self.reading)
 
     def has_read(self, at, data, indexes):
         self.reading, self.next, self.wants_newest = indexes, at + len(data), not data
@@ -285,6 +289,7 @@ class Model:
         del node.xattrs[name]
 
     # ---- whole files ----
+        node.opened(mount)
 
     def get(self, mount, path):
         node = self.file(path)
@@ -343,6 +348,7 @@ class Model:
     def open(self, mount, path, flags):
         node = self.file(path)
         h = Handle(node, mount, flags)
+        if h.reads() and not flags & os.O_TRUNC: node.opened(mount)
         node.handles.add(h)
         if h.writes() and flags & os.O_TRUNC: h.whole = True
         return h
@@ -377,8 +383,9 @@ class Model:
         """The sizes that fstat may show: a reader is shown the version that it reads, until it has read all of it."""
         if h.staged() or not h.reads(): return {len(h.shown())}
         indexes = {i for index in h.reading for i in h.same_version(index)}
-        at_end = h.next is None or any(h.next >= len(h.values[index][0]) for index in h.reading)
-        if at_end or h.wants_newest or h.writes(): indexes.add(len(h.values) - 1)
+        if any(other.writes() or other.is_at_end() for other in h.node.handles if other.mount == h.mount):
+            indexes.add(len(h.values) - 1)
+            for other in h.node.readers(h.mount): other.reading.add(len(other.values) - 1)
         return {len(h.values[index][0]) for index in indexes}
 
     def ftruncate(self, h, size):

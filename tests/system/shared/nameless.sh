@@ -186,12 +186,15 @@ while pins() == before: time.sleep(.2)
 before = pins()
 os.unlink(path(a, "removed")), os.unlink(path(a, "written"))
 with open(path(a, "replaced"), "wb") as f: f.write(b"new")
-with open(path(a, "patched"), "r+b") as f: f.write(bytes(500000))
+with open(path(a, "patched"), "r+b") as f: f.write(b"!")
+while pins() < before + 5: time.sleep(.2)
+time.sleep(70 if os.environ.get("RGKVFS_FULL") else 0) # The store forgets the version before the patch.
+with open(path(a, "patched"), "wb") as f: f.write(b"new")
 while pins() < before + 7: time.sleep(.2)
 subprocess.run([rgkvfs, "upgrade", b], check=True)
 time.sleep(70 if os.environ.get("RGKVFS_FULL") else 0)
 assert os.read(begun, 600000) == old[1:]
 os.pwrite(writer, b"end", len(old))
-sys.exit(any(p[:] != old for p in pages) or os.pread(writer, 600000, 0) != old + b"end")
+sys.exit(any(p[1:] != old[1:] for p in pages) or os.pread(writer, 600000, 0) != old + b"end")
 PY
 done_testing

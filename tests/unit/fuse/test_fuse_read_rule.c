@@ -29,9 +29,9 @@ static void no_other_event_than_those_of_the_manual_leaves_a_version(void **stat
 {
     unsigned events = READ_UNPINNED | READ_RENEWED | READ_LOCKED | READ_SHARED_PAGES_OUTDATED | READ_AT_START;
     for (unsigned facts = 0; facts < ALL_FACTS; facts++) {
-        bool follows = facts & READ_AT_END && facts & READ_END_SEEN;
+        bool follows = facts & READ_END_SEEN;
         bool updates = facts & READ_MAY_WRITE && facts & (READ_SEEKS | READ_REPLACED_HERE);
-        bool begins = facts & READ_NOTHING_READ && facts & (READ_REPLACED_HERE | READ_CHANGED_HERE);
+        bool begins = facts & READ_NOTHING_READ && facts & READ_REPLACED_HERE;
         if (!(facts & events) && !follows && !updates && !begins)
             assert_int_not_equal(read_rule(facts), READ_NEWEST);
     }
@@ -42,7 +42,8 @@ static void pages_in_the_kernel_never_get_another_version(void **state)
     for (unsigned facts = 0; facts < ALL_FACTS; facts++)
         if (facts & READ_PAGED && !(facts & (READ_UNPINNED | READ_RENEWED | READ_LOCKED | READ_SHARED_PAGES_OUTDATED)))
             assert_int_not_equal(read_rule(facts), READ_NEWEST);
-    assert_int_equal(read_rule(READ_RENEWED | READ_FOREIGN_PAGES), READ_GROWN);
+    assert_int_equal(read_rule(READ_RENEWED | READ_FOREIGN_PAGES | READ_PAGED), READ_FOLLOW);
+    assert_int_equal(read_rule(READ_RENEWED | READ_FOREIGN_PAGES), READ_NEWEST);
 }
 
 static void a_lock_leads_every_descriptor_to_the_newest_version(void **state)
@@ -50,13 +51,28 @@ static void a_lock_leads_every_descriptor_to_the_newest_version(void **state)
     for (unsigned facts = 0; facts < ALL_FACTS; facts++)
         if (!(facts & READ_ONLY_MAPPED))
             assert_int_equal(read_rule(facts | READ_LOCKED), READ_NEWEST);
-    assert_int_equal(read_rule(READ_LOCKED | READ_ONLY_MAPPED | READ_PAGED), READ_GROWN);
+    assert_int_equal(read_rule(READ_LOCKED | READ_ONLY_MAPPED | READ_PAGED), READ_FOLLOW);
 }
 
-static void a_change_in_place_is_never_hidden_by_the_pin(void **state)
+static void only_a_replacement_parts_two_versions(void **state)
 {
-    for (unsigned facts = 0; facts < ALL_FACTS; facts++)
-        assert_int_not_equal(read_rule(facts | READ_CHANGED_HERE), READ_PINNED);
+    const struct lineage none = {0};
+    const struct kv_attr grown = {.version = 8, .base = 7, .size = 9};
+    const struct kv_attr patched = {.version = 9, .base = 9, .origin = 7, .size = 5};
+    const struct kv_attr put = {.version = 10, .base = 10, .size = 5};
+    const struct kv_attr put_and_patched = {.version = 11, .base = 11, .origin = 10, .size = 5};
+    struct pin p = {0};
+    take(&p, 7, "hello", 5, 0);
+    assert_false(pin_replaced(&p, &none, &grown) || pin_replaced(&p, &none, &patched));
+    assert_true(pin_replaced(&p, &none, &put) && pin_replaced(&p, &none, &put_and_patched));
+    assert_true(pin_lags(&p, &patched, 1) && pin_lags(&p, &grown, 6));
+    assert_false(pin_lags(&p, &grown, 5));
+    pin_take(&p, &put_and_patched, 0, BYTES_EMPTY, 0);
+    assert_true(pin_replaced(&p, &none, &patched));
+    assert_false(pin_replaced(&p, &none, &put));
+    take(&p, 7, "", 0, 0);
+    assert_false(pin_replaced(&p, &none, &put));
+    pin_release(&p);
 }
 
 static void only_the_first_read_takes_what_came_with_the_open_and_only_soon(void **state)
@@ -65,7 +81,7 @@ static void only_the_first_read_takes_what_came_with_the_open_and_only_soon(void
     assert_int_equal(choice(&p, 0, 1000), READ_NEWEST);
     take(&p, 5, "hello", 5, 1000);
     assert_int_equal(choice(&p, 0, 1001 + PIN_FRESH_US), READ_NEWEST);
-    assert_int_equal(choice(&p, 0, 2000), READ_PINNED);
+    assert_int_equal(choice(&p, 0, 2000), READ_FOLLOW);
     assert_cached(&p, 0, 4096, "hello");
     pin_gave(&p, 0, 5, ANSWER_NO);
     assert_int_equal(choice(&p, 0, 2000), READ_NEWEST);
@@ -77,13 +93,13 @@ static void the_middle_is_read_from_the_pinned_version_until_a_lock(void **state
     struct pin p = {0};
     struct bytes data;
     take(&p, 7, "beginning", 1000000, 0);
-    assert_int_equal(choice(&p, 500000, 0), READ_PINNED);
+    assert_int_equal(choice(&p, 500000, 0), READ_FOLLOW);
     assert_false(pin_cached(&p, 500000, 4096, &data));
     assert_cached(&p, 2, 3, "gin");
     p.renew = true;
     assert_int_equal(choice(&p, 500000, 0), READ_NEWEST);
     take(&p, 8, "", 1000000, 0);
-    assert_int_equal(choice(&p, 9000, 0), READ_PINNED);
+    assert_int_equal(choice(&p, 9000, 0), READ_FOLLOW);
     pin_release(&p);
 }
 
@@ -91,25 +107,11 @@ static void a_descriptor_that_may_write_reads_the_newest_wherever_it_does_not_go
 {
     struct pin p = {.may_write = true};
     take(&p, 7, "beginning", 1000000, 1000);
-    assert_int_equal(choice(&p, 24, 1001), READ_PINNED);
+    assert_int_equal(choice(&p, 24, 1001), READ_FOLLOW);
     pin_gave(&p, 24, 16, ANSWER_NO);
-    assert_int_equal(choice(&p, 40, 1002), READ_PINNED);
+    assert_int_equal(choice(&p, 40, 1002), READ_FOLLOW);
     assert_int_equal(choice(&p, 24, 1003), READ_NEWEST);
     pin_release(&p);
-}
-
-static void a_seek_to_the_end_leads_only_a_descriptor_that_may_write_to_the_newest(void **state)
-{
-    for (int may_write = 0; may_write <= 1; may_write++) {
-        struct pin p = {.may_write = may_write};
-        take(&p, 7, "beginning", 1000000, 0);
-        pin_gave(&p, 0, 4096, ANSWER_NO);
-        pin_sought_end(&p);
-        assert_int_equal(choice(&p, 4096, 0), may_write ? READ_NEWEST : READ_PINNED);
-        pin_gave(&p, 4096, 4096, ANSWER_NO);
-        assert_int_equal(choice(&p, 8192, 0), READ_PINNED);
-        pin_release(&p);
-    }
 }
 
 /* How many ends the caller gets before a read follows the file; 0: it never does. */
@@ -119,7 +121,7 @@ static unsigned ends_before_following(enum answer copies)
     unsigned ends = 0;
     take(&p, 7, "abc", 3, 0);
     pin_gave(&p, 0, 3, copies);
-    for (; ends < 9 && choice(&p, 3, 0) == READ_GROWN; ends++)
+    for (; ends < 9 && choice(&p, 3, 0) == READ_FOLLOW; ends++)
         pin_gave(&p, 3, 0, copies);
     pin_release(&p);
     return ends % 9;
@@ -186,11 +188,10 @@ int main(void)
         cmocka_unit_test(no_other_event_than_those_of_the_manual_leaves_a_version),
         cmocka_unit_test(pages_in_the_kernel_never_get_another_version),
         cmocka_unit_test(a_lock_leads_every_descriptor_to_the_newest_version),
-        cmocka_unit_test(a_change_in_place_is_never_hidden_by_the_pin),
+        cmocka_unit_test(only_a_replacement_parts_two_versions),
         cmocka_unit_test(only_the_first_read_takes_what_came_with_the_open_and_only_soon),
         cmocka_unit_test(the_middle_is_read_from_the_pinned_version_until_a_lock),
         cmocka_unit_test(a_descriptor_that_may_write_reads_the_newest_wherever_it_does_not_go_on),
-        cmocka_unit_test(a_seek_to_the_end_leads_only_a_descriptor_that_may_write_to_the_newest),
         cmocka_unit_test(a_read_follows_the_file_only_after_the_program_has_surely_seen_the_end),
         cmocka_unit_test(a_small_value_is_taken_whole_also_after_it_grew),
         cmocka_unit_test(a_change_continues_only_the_version_that_it_was_applied_to),

@@ -161,6 +161,57 @@ static void versions_grow_across_shards_and_a_reader_goes_on(void **state)
     rig_free(r);
 }
 
+static struct kv_attr attr_of_follower(struct rig *r, const char *key)
+{
+    struct kv_request q = ask(KV_STAT, key);
+    q.follows = true;
+    assert_int_equal(follow(r, q), RGKV_OK);
+    return r->reply.attr;
+}
+
+static void change(struct rig *r, uint32_t flags, uint64_t at)
+{
+    struct kv_request q = ask(KV_PATCH, A);
+    const struct kv_range range = {at, 1};
+    q.flags = flags;
+    q.new_size = flags & KV_TRUNCATE ? at : 0;
+    q.n_ranges = !flags;
+    q.ranges = &range;
+    q.data = flags ? BYTES_EMPTY : bytes_str("x");
+    assert_int_equal(follow(r, q), RGKV_OK);
+}
+
+static void the_origin_names_the_last_replacement(void **state)
+{
+    struct rig *r = rig_with_names();
+    const struct kv_attr first = put_large(r, A);
+    change(r, 0, sizeof(large));
+    struct kv_attr a = attr_of_follower(r, A);
+    assert_true(a.version > first.version && a.base == first.version && !a.origin);
+    const uint64_t sizes[] = {9000, 100, 50, 30000}; /* Small values are rewritten as a whole. */
+    for (unsigned i = 0; i < ARRAY_LEN(sizes); i++) {
+        change(r, KV_TRUNCATE, sizes[i]);
+        change(r, 0, 3);
+        rig_reopen(r);
+        a = attr_of_follower(r, A);
+        assert_true(a.base == a.version && a.origin == first.version);
+    }
+    ino_of(r, A);
+    assert_int_equal(r->reply.attr.origin, 0); /* An old client could not decode it. */
+    assert_int_equal(renamed(r, A, B, 0), RGKV_OK);
+    assert_int_equal(attr_of_follower(r, B).origin, first.version);
+    assert_int_equal(renamed(r, B, A, 0), RGKV_OK);
+    change(r, KV_TRUNCATE, 0);
+    a = attr_of_follower(r, A);
+    assert_int_equal(kv_attr_origin(&a), a.version);
+    put_large(r, A);
+    change(r, 0, 3);
+    put_large(r, A);
+    a = attr_of_follower(r, A);
+    assert_int_equal(kv_attr_origin(&a), a.version);
+    rig_free(r);
+}
+
 static void a_retry_learns_the_base_before_the_change(void **state)
 {
     struct rig *r = rig_with_names();
@@ -403,6 +454,7 @@ int main(void)
         cmocka_unit_test(a_file_comes_back_only_when_its_rename_away_is_settled),
         cmocka_unit_test(a_path_lookup_reports_the_file_behind_a_link),
         cmocka_unit_test(versions_grow_across_shards_and_a_reader_goes_on),
+        cmocka_unit_test(the_origin_names_the_last_replacement),
         cmocka_unit_test(a_retry_learns_the_base_before_the_change),
         cmocka_unit_test(shown_numbers_are_dense_and_never_come_again),
         cmocka_unit_test(a_shard_moves_with_the_rows_of_a_file_from_another_shard),
