@@ -412,12 +412,12 @@ static const struct ctrl_group *first_group(struct sim *s)
     return ctrl_view_group(caller_newest_view(s), BED_FIRST_GROUP);
 }
 
-static void removal_is_refused(struct sim *s)
+static enum rgkv_err try_removal(struct sim *s)
 {
     enum rgkv_err err = fleet_command(s, "remove host2");
     pass(s, err ? 0 : 500);
     expect(s, ctrl_group_has_node(first_group(s), s->machines[2].id), "the copy stays until it is replaced");
-    expect(s, err == RGKV_BUSY, "the removal is refused");
+    return err;
 }
 
 /* Machine 2 has caught up, and waits for machine 1, because they get their votes together. Machine 3 is no successor:
@@ -438,11 +438,11 @@ static void copy_without_a_vote_stays(struct sim *s)
         pass(s, 1);
     machine_down(s, 1);
     pass(s, 1800);
-    removal_is_refused(s);
+    expect(s, try_removal(s) == RGKV_BUSY, "the removal is refused");
     machine_up(s, 1);
     for (unsigned ms = 0; ms < WAIT_MS && !s->failed && first_group(s)->members[1].non_voter; ms++)
         pass(s, 1);
-    removal_is_refused(s); /* The votes are promised, but not given yet. */
+    try_removal(s); /* The votes are promised. If they overtake the command, it is accepted, and a drain begins. */
     pass(s, 1000);
     take_out(s, 2);
 }
