@@ -49,6 +49,7 @@ struct call {
     bool (*has_shard)(struct call *c, uint32_t shard); /* may it change that shard? NULL: only that of `node` */
     bool renames;                  /* it may rename a file, and then waits for the claims on that file */
     bool is_getattr;               /* the kernel's GETATTR, whose reply may carry a timeout */
+    bool seeks_end;                /* that GETATTR names an open file, as for lseek(2) with SEEK_END */
     bool needs_name;               /* call_ask_node must not reach a nameless file (open/held.h) */
     bool reaches_removed;          /* call_ask_node also reaches a removed file that is not open (open/replaced.h) */
     bool asked_nameless;           /* its last request could */

@@ -204,16 +204,28 @@ void shown_by_stat(const struct call *c, const struct kv_attr *a, struct bytes h
     st->st_ctim = timespec_of_ns(p->ctime_ns);
 }
 
+/* True if the caller reads the file with read(2), which does not depend on the kernel's size. */
+static bool caller_only_reads(const struct call *c)
+{
+    for (struct handle *h = c->node->handles; h && !c->seeks_end; h = h->node_next)
+        if (is_callers(c, h))
+            return h->version.pin.next && !h->version.paged;
+    return false;
+}
+
 bool shown_suits_kernel(const struct call *c, const struct kv_attr *a, const struct stat *st)
 {
     if (!c->is_getattr || !shown_may_be_old(c, a))
         return true;
     if (version_is_live(c->node, c->node_id))
         return !kept_by_caller(c, a);
-    for (const struct handle *h = c->node->handles; h; h = h->node_next) {
+    const bool yields = caller_only_reads(c); /* Any other reader may be about to call sendfile. */
+    for (struct handle *h = c->node->handles; h; h = h->node_next) {
         const struct pin *p = being_read(h);
-        if (is_open(h, c->node_id) && !handle_may_write(h) && h->version.paged && shows_old(h, a))
-            return p->size == (uint64_t)st->st_size && p->mtime_ns == ns_of_timespec(st->st_mtim);
+        bool needs_size = h->version.paged || (yields && !p->ended && !is_callers(c, h));
+        if (is_open(h, c->node_id) && !handle_may_write(h) && needs_size && shows_old(h, a) &&
+            (p->size != (uint64_t)st->st_size || p->mtime_ns != ns_of_timespec(st->st_mtim)))
+            return false;
     }
     return true;
 }

@@ -124,6 +124,7 @@ void fs_getattr(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi)
         return;
     c->is_getattr = true;
     struct handle *h = fi && c->node->type == KV_FILE ? handle_of(fi) : NULL;
+    c->seeks_end = h != NULL;
     if (h && version_is_live(c->node, c->node_id) && version_is_kept(c->m))
         version_renew(h); /* lseek(2) with SEEK_END returns the kernel's size, which follows the writer. */
     /* A buffered read also asks first. Newer kernels turn each error of a page into EIO. */

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from functools import partial
 
-from cases import Process, case, equal, put, read
+from cases import KERNEL, Process, case, equal, put, read
 from follow_model import by_sendfile
 from uring_help import Ring
 
@@ -132,6 +132,33 @@ def fstat_agrees_with_read_beside_the_mapping_of_another_program(a: str, b: str)
         put(f"{b}/f", b"new")
         equal([os.fstat(reader).st_size, os.pread(reader, 9, 1)], [3, b"ew"])
         other.step()
+
+
+@case
+def a_follower_does_not_cut_the_download_of_another_program(a: str, b: str) -> None:
+    def follower() -> Iterator[None]:
+        with open(f"{a}/f", "rb", 0) as file:
+            file.read()
+            yield
+            os.fstat(file.fileno())
+
+    for old, new in (b"o" * 10, b"n" * 200_000), (b"o" * 200_000, b"n" * 10):
+        with opened(a, b, old) as download:
+            other, size = Process(follower), os.fstat(download).st_size
+            put(f"{b}/f", new)
+            other.step()
+            if a != b and KERNEL > (6, 12):  # On older kernels sendfile is a read, and an unread file may move on.
+                equal(by_sendfile(download, size), old)
+
+
+@case
+def a_download_by_sendfile_stays_whole_when_its_server_opens_the_new_value(a: str, b: str) -> None:
+    with opened(a, b, b"o" * 3_000_000) as download:
+        first = by_sendfile(download, 100)
+        put(f"{b}/f", b"n" * 2_000_000)
+        equal(read(f"{a}/f"), b"n" * 2_000_000)
+        if a != b and KERNEL > (6, 12):
+            equal(first + b"".join(iter(partial(by_sendfile, download, 1 << 20), b"")), b"o" * 3_000_000)
 
 
 @case

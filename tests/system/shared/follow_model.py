@@ -83,6 +83,7 @@ class Descriptor:
     file: File
     flags: int
     position: int = 0
+    has_read: bool = False  # Its fstat then leaves the kernel's size to the readers of a replaced version.
     met_rdwr: bool = False  # Its mount has had the file open with O_RDWR meanwhile.
 
     def __str__(self) -> str:
@@ -154,7 +155,9 @@ class Run:
 
     def copying_call(self, descriptor: Descriptor) -> Callable[..., bytes]:
         """Returns sendfile if the kernel's pages belong to this descriptor alone, and otherwise read."""
-        is_alone = self.owns_kernel_size(descriptor) and not descriptor.met_rdwr
+        yields = descriptor.has_read and any(any(map(descriptor.file.is_replaced, self.views[other].states))
+                                             for other in self.readers_beside(descriptor))
+        is_alone = self.owns_kernel_size(descriptor) and not descriptor.met_rdwr and not yields
         return by_sendfile if is_alone and "sendfile" not in WITHOUT else os.read
 
     # The writers' calls. Each step ends with fsync or close, so its change is acknowledged.
@@ -305,6 +308,7 @@ class Run:
         data = descriptor.program.call(call, descriptor.fd, count, *offset)
         self.history[-1] += f" = {len(data)} bytes"
         self.views[descriptor].check_read(start, count, data, call is by_sendfile)
+        descriptor.has_read = True
         descriptor.position += 0 if offset else len(data)
         return data
 
