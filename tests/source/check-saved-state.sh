@@ -132,7 +132,7 @@ fuse/virtual/txn/encoding.c
     fuse/virtual/txn/encoding.h txn_encoding
 fuse/core/caller/record.c
     fuse/core/caller/record.h caller process used_us probes since_ms tick count has_instance adds_watches prev hh
-    fuse/core/caller/record.h retry err found awaits_lookup
+    fuse/core/caller/record.h retry err found use
 fuse/core/caller/identity.c
     fuse/core/caller/identity.h identity
 src/client/handover.c

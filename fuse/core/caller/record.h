@@ -27,6 +27,8 @@ enum retry_cause {
     RETRY_JOINED,        /* open/race.h */
 };
 
+enum retry_use { RETRY_USES_NAME, RETRY_OPENS, RETRY_TRUNCATES };
+
 struct attempt {
     enum retry_cause cause;
     int tid;          /* Below 1: the kernel has not named the thread, so `dir` and `name` identify it. */
@@ -46,7 +48,7 @@ struct retry {
         bool failed;   /* The thread is at its second attempt. */
     } moved;
     uint64_t found;     /* FILE_GONE: the id of the node that the second lookup has returned; 0: none. */
-    bool awaits_lookup; /* FILE_GONE: that lookup is for an open, and has not been answered yet. */
+    enum retry_use use; /* FILE_GONE: what follows that lookup. */
     bool reached;       /* WATCH: the second walk has come to the name. */
     struct retry *next;
 };

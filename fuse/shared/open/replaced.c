@@ -7,11 +7,11 @@
 
 /* ---- retries ---- */
 
-void replaced_again(struct call *c, bool opens)
+void replaced_again(struct call *c, enum retry_use use)
 {
     const struct inode *n = c->node, *dir = inode_parent(n);
     const struct attempt first = {RETRY_FILE_GONE, call_thread(c), dir ? dir->id : 0, inode_name(n)};
-    retry_begin(first, mount_now_us(c->m))->awaits_lookup = opens;
+    retry_begin(first, mount_now_us(c->m))->use = use;
     call_reply_errno(c, ESTALE);
 }
 
@@ -71,7 +71,7 @@ bool replaced_is_moot(const struct call *c, const struct client_effect *e)
 void replaced_fail(struct call *c, enum rgkv_err err, const char *why)
 {
     if (err == RGKV_NOT_FOUND && c->about)
-        replaced_again(c, false);
+        replaced_again(c, RETRY_USES_NAME);
     else
         call_reply_err(c, err, why);
 }

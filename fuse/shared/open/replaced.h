@@ -14,9 +14,9 @@
 #include "fuse/core/caller/record.h"
 #include "fuse/shared/open/state.h"
 
-/* Fails the call with ESTALE, and records that its thread will repeat it. `opens` is true if the next attempt opens or
- * truncates the file, and so may need its own node id (version.h). */
-void replaced_again(struct call *c, bool opens);
+/* Fails the call with ESTALE, and records that its thread will repeat it. An attempt that opens or truncates the
+ * file may need its own node id (version.h). */
+void replaced_again(struct call *c, enum retry_use use);
 /* Returns the retry of the caller's call on this name, or NULL. `dir` may be NULL. */
 struct retry *replaced_retry(const struct call *c, const struct inode *dir, const char *name);
 /* Records that a LOOKUP has found `n` under this name in the call's directory. */

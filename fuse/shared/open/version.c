@@ -167,15 +167,17 @@ static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 
 bool version_is_kept(const struct mount *m) { return m->options->cache_s == 0 && !m->options->reexport; }
 
-/* Gives the second attempt of an open that has missed its file an alias, so that no new version can fail it again. If
- * programs have the file open and none is replacing it, the open shares their id instead, and so meets their leases. */
+/* Gives the second attempt of an open that has missed its file an alias, so that no other program can fail it again.
+ * An open without O_TRUNC shares the id of a live file instead, which has its programs' pages and leases, and
+ * version_fits accepts that attempt. */
 static void prepare_after_miss(const struct call *c, const struct inode *n)
 {
     struct retry *retry = replaced_retry(c, inode_parent(n), inode_name(n));
-    if (!retry || !retry->awaits_lookup)
+    if (!retry || retry->use == RETRY_USES_NAME)
         return;
-    retry->awaits_lookup = false;
-    if (n->type == KV_FILE && (!n->handles || n->has_hold || value_writer(n, 0)))
+    const struct handle *live = live_handle(n);
+    bool shares_id = retry->use == RETRY_OPENS && live && handle_is_rdwr(live) && !n->has_hold && !value_writer(n, 0);
+    if (n->type == KV_FILE && !shares_id)
         version_expect_retry(c, n);
 }
 
@@ -207,7 +209,8 @@ bool version_fits(const struct call *c, int flags, const struct kv_attr *a)
 {
     if (!version_is_kept(c->m) || inode_removed_here(c->node))
         return true;
-    bool ok = version_is_retry(c) || fits(c, flags, a);
+    bool follows_miss = !(flags & O_TRUNC) && retry_has_found(call_thread(c), c->node->id, mount_now_us(c->m));
+    bool ok = version_is_retry(c) || follows_miss || fits(c, flags, a);
     if (ok)
         retry_cancel(RETRY_OTHER_VERSION, call_thread(c));
     else

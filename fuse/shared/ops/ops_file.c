@@ -127,7 +127,7 @@ static void open_again(struct call *call)
 {
     if (!inode_parent(call->node))
         version_expect_retry(call, call->node);
-    replaced_again(call, true);
+    replaced_again(call, ((struct open_call *)call)->fi.flags & O_TRUNC ? RETRY_TRUNCATES : RETRY_OPENS);
 }
 
 static void open_judge(struct open_call *c, const struct kv_attr *a, struct bytes head)
@@ -221,6 +221,10 @@ static void open_begin(struct call *call, enum rgkv_err err, const char *why)
     int flags = ((struct open_call *)call)->fi.flags;
     bool reads = opens_for_content(flags);
     bool needs_creation = !call->node->ino && !(is_lack_of_space(err) && (flags & O_ACCMODE) == O_RDONLY);
+    if (err == RGKV_STALE && needs_creation) { /* Another mount has taken the name of the buffered creation. */
+        open_gone(call);
+        return;
+    }
     if (err && (err == RGKV_CANCELLED || needs_creation)) { /* else it is the writer's own trouble */
         call_reply_err(call, err, why);
         return;

@@ -104,7 +104,8 @@ static void reply_buffered_entry(struct name_call *c)
     if (n && attr_seen_by(c->call.m, n, NULL, n->id, &st)) {
         n->lookups++;
         replaced_found(&c->call, c->name, n);
-        call_reply_entry(&c->call, n, n->id, &st);
+        bool is_retry = replaced_retry(&c->call, c->call.node, c->name);
+        call_reply_entry(&c->call, n, is_retry ? version_node_id(&c->call, n, &n->last) : n->id, &st);
         return;
     }
     if (n && n->ino) /* a creation that failed keeps its name: its next write tries again */
@@ -179,8 +180,8 @@ static void lookup_fetched(struct call *call, const struct client_effect *e)
     struct handle *creator = retry && n && e->err == RGKV_NOT_FOUND ? handle_creating(n) : NULL;
     if (!e->err) {
         replaced_remember(call->m, &e->reply->attr, e->reply->data);
-    } else if (retry && !creator && e->err == RGKV_NOT_FOUND) { /* No OPEN follows that would end this retry. */
-        retry->awaits_lookup = false;
+    } else if (retry && !creator && e->err == RGKV_NOT_FOUND) { /* At most another LOOKUP follows, at once. */
+        retry->until_us = mount_now_us(call->m) + RETRY_SOON_US;
         retry_cancel(RETRY_OTHER_VERSION, call_thread(call));
     }
     if (creator)

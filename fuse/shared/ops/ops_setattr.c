@@ -325,7 +325,7 @@ static void resize_done(struct call *call, const struct client_effect *e)
         return;
     }
     if (e->err == RGKV_NOT_FOUND && call->about) {
-        replaced_again(call, true);
+        replaced_again(call, RETRY_TRUNCATES);
         return;
     }
     if (!e->err)
@@ -413,7 +413,7 @@ static void resize(struct setattr_call *c)
     else if (c->h)
         resize_handle(&c->call, RGKV_OK, "");
     else if (!version_fits(&c->call, c->size ? O_WRONLY : O_TRUNC, &n->last))
-        replaced_again(&c->call, true); /* others read the file: the kernel looks again, and is given another number */
+        replaced_again(&c->call, RETRY_TRUNCATES); /* others read the file: the next lookup gets another number */
     else
         refresh_before_truncate(&c->call, resize_path);
 }

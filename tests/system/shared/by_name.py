@@ -125,6 +125,21 @@ def calls_on_a_removed_file_succeed_or_find_no_file(a: str, b: str) -> None:
 
 
 @case
+def several_programs_write_a_name_that_others_replace_and_remove(a: str, b: str) -> None:
+    def change(new: str) -> None:
+        outcome(put, f"{b}/f", b"value")
+        outcome(os.unlink, f"{b}/f")
+        put(f"{b}/{new}", b"value")
+        os.rename(f"{b}/{new}", f"{b}/f")
+    calls = CREATIONS | {name: FILE[name] for name in ("read", "truncate to 0", "touch")}
+
+    def work(*_: str) -> None:
+        for _round in range(3):
+            repeat(calls, f"{a}/f", ("ENOENT",))
+    race(change, lambda: race(work, work))
+
+
+@case
 def calls_on_a_replaced_directory_succeed(a: str, b: str) -> None:
     def change(new: str) -> None:
         os.mkdir(f"{b}/{new}")
