@@ -139,6 +139,11 @@ static bool is_moot(const struct xattr_call *c, const struct client_effect *e)
 static void asked(struct call *call, const struct client_effect *e)
 {
     struct xattr_call *c = (struct xattr_call *)call;
+    if (e->err == RGKV_NOT_PERMITTED && call->asked_nameless && lifetime_is_xattr(bytes_str(c->name))) {
+        /* The request has reached a removed file that is open here. A call by name must find the new file instead. */
+        asked(call, &(struct client_effect){.kind = CLIENT_DONE, .err = RGKV_NOT_FOUND, .why = ""});
+        return;
+    }
     if (is_moot(c, e)) {
         call_reply_errno(call, 0);
         return;

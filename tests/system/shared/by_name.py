@@ -207,6 +207,15 @@ def a_cached_name_of_a_replaced_file_leads_to_the_new_one(a: str, b: str) -> Non
 
 
 @case
+def a_ttl_for_a_replaced_file_that_is_open_is_no_matter_of_permissions(a: str, b: str) -> None:
+    """ESTALE makes the kernel repeat a call by name. A descriptor shows that first result."""
+    put(f"{b}/f")
+    with open(f"{a}/f", "rb") as old:
+        replace(f"{b}/f", b"new")
+        equal(outcome(os.setxattr, old.fileno(), "user.rgkv.ttl", b"1h"), "ESTALE")
+
+
+@case
 def a_call_that_misses_twice_acts_on_what_it_has_found(a: str, b: str) -> None:
     """A path through O_PATH, as in glibc's lchmod(3), leads to the removed file at both attempts."""
     put(f"{b}/f", b"old value")
