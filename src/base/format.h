@@ -94,7 +94,7 @@
     X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")                   \
     X(FIELDS, "0.17.0", "the protocol that the next release needs")                                                    \
     X(HOLDS, "0.17.0", "values that appear in one piece; new contents that are safe from limits and full disks")        \
-    X(FOLLOWERS, "0.17.0", "open files that show the changes of other mounts; mappings that keep a file's size")
+    X(FOLLOWERS, "0.17.0", "open files that show the changes of other mounts; fencing without a gap")
 
 enum format {
     FORMAT_NONE, /* not known yet */

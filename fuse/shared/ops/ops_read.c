@@ -1,5 +1,6 @@
 /* read: gathers the facts, lets read_rule.h choose the version, and fetches its bytes. lseek finds its version as a
  * read of no bytes, so that a program gets the holes of the version that it reads. */
+#include "client/cache/caching.h"
 #include "fuse/core/caller/proc.h"
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/file.h"
@@ -248,6 +249,9 @@ static void read_newest(struct read_call *c)
 
 static void read_following(struct read_call *c);
 
+/* Returns the end of the range on which the call's result depends. */
+static uint64_t end_of(const struct read_call *c) { return c->seek.whence ? UINT64_MAX : c->offset + c->size; }
+
 static void following_checked(struct call *call, const struct client_effect *e)
 {
     struct read_call *c = (struct read_call *)call;
@@ -261,11 +265,20 @@ static void following_checked(struct call *call, const struct client_effect *e)
     } else if (pin_replaced(p, &c->h->node->lineage, &e->reply->attr)) {
         p->outdated |= e->reply->attr.version > p->version;
         read_pinned(c);
-    } else if (pin_lags(p, &e->reply->attr, c->seek.whence ? UINT64_MAX : c->offset + c->size)) {
+    } else if (pin_lags(p, &e->reply->attr, end_of(c))) {
         read_newest(c);
     } else {
         read_pinned(c);
     }
+}
+
+/* True if a read lease proves that the pinned version is still right for this read. That saves a turn of the loop. */
+static bool is_leased(const struct read_call *c)
+{
+    const struct inode *n = c->h->node;
+    const struct pin *p = &c->h->version.pin;
+    return n->last.version >= p->version && !pin_lags(p, &n->last, end_of(c)) &&
+           client_attr_leased_until_us(net_client_engine(c->call.m->client), n->ino, n->last.version) > mount_boot_us();
 }
 
 /* Asks for the attributes first, which a read lease provides without a request. The pin moves only if it must, so
@@ -275,7 +288,7 @@ static void read_following(struct read_call *c)
     const struct pin *p = &c->h->version.pin;
     if (!p->set || p->renew || c->last_lock || (c->offset >= p->size && !p->outdated))
         read_newest(c);
-    else if (p->outdated)
+    else if (p->outdated || is_leased(c))
         read_pinned(c);
     else
         call_ask_node(&c->call, c->h->node, &(struct kv_request){.op = KV_STAT}, following_checked);
