@@ -388,8 +388,8 @@ static void readable(uv_poll_t *poll, int status, int events)
  * By FUSE_HANDLE_KILLPRIV_V2, which libfuse has since 3.17, a kernel since 5.11 leaves setuid and setgid to us: else it asks for the mode before each
  * chown, and clears them in a step of its own.
  *
- * FUSE_NO_EXPORT_SUPPORT makes Linux refuse file handles and NFS exports since 6.9. Every mount without -o nfs sets it,
- * because an NFS server acknowledges changes that such a mount has only buffered.
+ * Since Linux 6.9, FUSE_NO_EXPORT_SUPPORT makes the kernel refuse file handles and NFS exports. Every mount without
+ * -o nfs sets it, because an NFS server acknowledges changes that such a mount has only buffered.
  *
  * FUSE_ALLOW_IDMAP allows idmapped bind mounts since 6.12, if the kernel checks the modes. Kernels take what they know. */
 

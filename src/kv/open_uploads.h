@@ -57,7 +57,7 @@ void kv_upload_refused(struct kv *k, const struct kv_request *q, uint64_t time_u
 /* True for a piece that waits at a limit, and was logged a moment ago. */
 bool kv_upload_waits(const struct kv *k, const struct kv_request *q, uint64_t time_us);
 void kv_upload_want(struct kv *k, uint32_t shard, uint64_t id); /* A credential's limit needs its space. */
-/* The size of the uploads that are in doubt for a write of `client` that has waited for `silence_us`. */
+/* Returns the total size of the uploads that are in doubt for a write of `client` that has waited for `silence_us`. */
 uint64_t kv_doubtful_upload_bytes(const struct kv *k, uint64_t client, uint64_t silence_us, uint64_t time_us);
 /* Makes the KV_EVICT for the largest idle upload that is wanted, or has been silent for `silence_us`. False: none. */
 bool kv_next_eviction(const struct kv *k, uint64_t silence_us, uint64_t time_us, struct kv_command *ret_c);

@@ -109,7 +109,7 @@ struct kv_target {
     uint64_t type; /* An enum kv_type. */
     uint64_t ino, size;
     uint64_t version, base; /* In the old shard. 0 before FORMAT_INODES. */
-    uint64_t origin;        /* The same. It needs FORMAT_FOLLOWERS. */
+    uint64_t origin;        /* Also in the old shard. It needs FORMAT_FOLLOWERS. */
     uint64_t client;        /* It has asked for the rename. 0 before FORMAT_WATCHES. */
     uint64_t skipped;       /* The bytes of a hole right before the range. It needs `large`. */
 };

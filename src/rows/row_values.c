@@ -13,7 +13,7 @@
 #define HIGH_MAX ((1u << HIGH_SHARED_SHIFT) - 1)
 #define HIGH_IS_LONG 0x80000000u    /* of the value's own: it follows, with the revision of the hole map */
 #define HIGH_COUNTS_OWN 0x40000000u /* of the value's own: the bytes of all generations follow the shared ones */
-#define HIGH_HAS_ORIGIN 0x20000000u /* of the value's own: the origin follows those */
+#define HIGH_HAS_ORIGIN 0x20000000u /* of the value's own: the origin follows those byte counts */
 #define HIGH_FLAGS (HIGH_IS_LONG | HIGH_COUNTS_OWN | HIGH_HAS_ORIGIN)
 #define LONG_HIGH_BYTES 12u
 #define LONG_HIGH_RESERVES 1u /* beside HIGH_IS_LONG: the reservation follows, too */

@@ -35,7 +35,7 @@ struct call {
     char *path;                    /* for people; owned */
     enum { PATH_PRIVATE, PATH_OF_NODE, PATH_PUBLIC } path_kind; /* who may learn it, besides the caller (inode/audience.h) */
     uint32_t uid;                  /* of the caller; UID_UNKNOWN in the background, and on mounts that allow idmapping */
-    int thread;                    /* the same as call_thread(), but still valid after the reply */
+    int thread;                    /* the result of call_thread(), which stays valid here after the reply */
     uint64_t id, started_us;
     uint64_t since_us;             /* the timeout counts from here: one for all that the call asks */
     uint64_t patience_us;          /* 0: the mount's timeout */
@@ -49,10 +49,10 @@ struct call {
     bool (*has_shard)(struct call *c, uint32_t shard); /* may it change that shard? NULL: only that of `node` */
     bool renames;                  /* it may rename a file, and then waits for the claims on that file */
     bool is_getattr;               /* the kernel's GETATTR, whose reply may carry a timeout */
-    bool seeks_end;                /* that GETATTR names an open file, as for lseek(2) with SEEK_END */
+    bool seeks_end;                /* the GETATTR has a file handle, as it has for lseek(2) with SEEK_END */
     bool needs_name;               /* call_ask_node must not reach a nameless file (open/held.h) */
     bool reaches_removed;          /* call_ask_node also reaches a removed file that is not open (open/replaced.h) */
-    bool asked_nameless;           /* its last request could */
+    bool asked_nameless;           /* its last request could reach a nameless or removed file */
     bool droppable;                /* a background read that an upgrade need not wait for (handover/quiet.h) */
     uint64_t stamp;                /* locker_stamp() when its change was accepted */
     bool fenced;                   /* the request in flight has a fence */

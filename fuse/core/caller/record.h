@@ -48,7 +48,7 @@ struct retry {
         bool failed;   /* The thread is at its second attempt. */
     } moved;
     uint64_t found;     /* FILE_GONE: the id of the node that the second lookup has returned; 0: none. */
-    enum retry_use use; /* FILE_GONE: what follows that lookup. */
+    enum retry_use use; /* FILE_GONE: what the repeated call does with the file. */
     bool reached;       /* WATCH: the second walk has come to the name. */
     struct retry *next;
 };

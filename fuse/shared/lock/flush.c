@@ -94,7 +94,8 @@ static void note_guard(const struct holder *holder, struct handle *h)
         h->guard_ino = h->guard_ino ? SEVERAL_GUARDS : locked->ino;
 }
 
-/* The holder may have changed pages that the kernel writes only after the unlock. They need the lock's fence. */
+/* Records the current stamp in the handle's mapping, if the mapping is of the locked file or belongs to the holder. The
+ * kernel may write the holder's changed pages only after the unlock, and the lock's fence must still cover them. */
 static void stamp_pages(const struct holder *holder, struct handle *h)
 {
     struct mapping *mapping = h->node->mapping;
@@ -135,7 +136,8 @@ static void await_calls(struct lock_flush *f)
     f->until_us = mount_now_us(f->call.m);
 }
 
-/* Once the kernel has written all pages, only the unlocks during that time still count for their fence. */
+/* Continues the flush after the kernel has written back all pages. From now on, only an unlock that happened during
+ * this write-back can have left changed pages, so each mapping keeps only the stamp of such an unlock. */
 static void pages_written(struct call *c, enum rgkv_err err, const char *why)
 {
     for (const struct handle *h = err ? NULL : c->m->shared->mapped; h; h = h->mapped_next)
@@ -148,7 +150,8 @@ static void pages_written(struct call *c, enum rgkv_err err, const char *why)
     await_calls((struct lock_flush *)c);
 }
 
-/* False if the flush is only for the mount's own lock of a mapping (map_lock.h), which stands for no other file. */
+/* True if the flush may be for a program's lock. False if it is only for the lock that the mount takes for a mapping
+ * (map_lock.h), which guards no other file. */
 static bool may_be_for_program(const struct mount *m, const struct inode *n)
 {
     return m->shared->refresh.locks && (!n || n->locks.used);
@@ -310,7 +313,7 @@ void lock_flush_forget(struct lock_flush **list)
         flush_free(list, *list);
 }
 
-/* A file that is locked now has the fence of that lock. */
+/* A file that is currently locked uses the current stamp, because the fence of that lock covers its pages. */
 uint64_t lock_flush_pages_stamp(const struct mount *m, const struct inode *n)
 {
     bool is_late = n->mapping && n->mapping->stamp && lock_file_health(m, n) != LOCK_LEASED;

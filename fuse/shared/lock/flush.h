@@ -24,7 +24,8 @@ void lock_flush_forget(struct lock_flush **list); /* After notifier_close. */
  * threads of other pid namespaces count as one program. The buffers and mappings of that program, and of the one that
  * opened `locked`, are awaited even while their group is down. */
 void lock_flush_note_holder(struct handle *locked, int tid);
-/* The stamp for a write-back of the file's pages, so that the locks under which they were changed fence it. */
+/* Returns the stamp for a write-back of the file's pages. With this stamp, the write-back is fenced by the locks under
+ * which the pages were changed. */
 uint64_t lock_flush_pages_stamp(const struct mount *m, const struct inode *n);
 /* The answer to LOCKER_DRAIN. */
 uint64_t lock_flush_oldest_stamp(const struct mount *m);

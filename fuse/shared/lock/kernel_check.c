@@ -160,8 +160,9 @@ static void check_fail(struct check *c, enum rgkv_err err)
 
 bool kernel_uses_size(const struct handle *h) { return (h->flags & O_ACCMODE) != O_WRONLY || h->flags & O_APPEND; }
 
-/* sendfile and a mapping end at the kernel's size, and an append takes its position from that size. None of them asks
- * for a newer one. A short page lowers it. */
+/* True if the mount must raise the kernel's size of the file. sendfile and a mapping end at that size, and an append
+ * takes its position from it, all without asking the mount. Lowering the size needs no action here, because a short
+ * reply to a page read lowers it. */
 static bool must_raise_size(const struct check *c, const struct kv_attr *a)
 {
     const struct handle *h = c->h;

@@ -13,7 +13,7 @@
 
 struct map_lock_call {
     struct call call; /* node: the file */
-    uint64_t node_id; /* The pages are those of this id. */
+    uint64_t node_id; /* The node id whose pages the probe drops. */
     uint32_t pid;
     struct later *limit;
     unsigned pauses, next_chunk, n_chunks;
@@ -21,8 +21,9 @@ struct map_lock_call {
 
 static struct lock_file file_of(const struct inode *n) { return (struct lock_file){.id = n->ino}; }
 
-/* False where the lock is needless or harmful. A lock in the cluster's root would prevent the file's rename. With
- * -o cache=S, pages also serve read(2), so they are no sign of a mapping. */
+/* True if the mount should lock the handle's file for a mapping. A file in the cluster's root is not locked, because
+ * the lock would prevent its rename. With -o cache=S, pages also serve read(2), so a page read does not indicate a
+ * mapping. */
 static bool needs_lock(const struct handle *h)
 {
     const struct inode *n = h->node, *dir = inode_parent(n);
@@ -63,8 +64,8 @@ static void finish(struct call *c, enum map_lock_state state)
 
 /* ---- the search for a changed page ---- */
 
-/* Makes the kernel drop one chunk of pages after another, until it writes one back. It writes such pages singly, so a
- * notification for the whole file could take minutes. */
+/* Searches for a changed page: makes the kernel drop one chunk of pages after another, until it writes a page back. The
+ * kernel writes such pages one at a time, so a notification for the whole file could take minutes. */
 static void probe(struct call *call, enum rgkv_err err, const char *why)
 {
     struct map_lock_call *c = (struct map_lock_call *)call;
@@ -111,8 +112,8 @@ static void ask(struct call *call, enum lock_call_kind kind, lock_then *then)
         then(call, &r);
 }
 
-/* Takes the result of the last request. Only the end of the wait refuses the pages. After other errors they are
- * served without the lock, and a write-back still undoes nothing. */
+/* Handles the result of the last lock request. Page reads are refused only if the wait has timed out. After any other
+ * error they are served without the lock; the checksums still keep a write-back from undoing a change. */
 static void answered(struct call *call, const struct lock_result *r)
 {
     struct map_lock_call *c = (struct map_lock_call *)call;
@@ -132,7 +133,8 @@ static void answered(struct call *call, const struct lock_result *r)
     }
 }
 
-/* A program's lock on the whole file covers the last byte, too. It is no reason to refuse a page. */
+/* Handles the result of the test for a conflicting lock, and waits only for the lock of another mount's mapping. A
+ * program's lock on the whole file also covers the last byte, but is no reason to refuse a page. */
 static void tested(struct call *call, const struct lock_result *r)
 {
     struct lock_range conflict = r->conflict.range;
@@ -206,7 +208,8 @@ void map_lock_note_change(struct handle *h)
 
 /* ---- giving it up ---- */
 
-/* The caller may be in the middle of anything, so the lock's call only loses its task here, and ends later. */
+/* Releases the lock, or abandons the request for it, and leaves the lock in `state`. Callbacks must not run inside the
+ * caller, so the lock's call is only detached here, and ends later. */
 static void give_up(struct mount *m, struct inode *n, enum map_lock_state state)
 {
     struct map_lock *l = &n->mapping->lock;
@@ -236,14 +239,14 @@ static const struct inode *top_of(const struct inode *n)
     return dir;
 }
 
-/* True if the program's lock on `locked` may stand for the mapping. */
+/* True if the program's lock on `locked` may guard the mapping of `h`. */
 static bool may_guard(const struct inode *locked, struct handle *h)
 {
     const struct inode *top = locked ? top_of(locked) : NULL;
     return (top && inode_below(h->node, top)) || refresh_opener_uses_locks(h);
 }
 
-/* A program that has requested a page meanwhile still uses its mapping, and keeps the lock. */
+/* A mapping keeps its lock if the kernel has requested a page since the hand-over began, because it is still in use. */
 void map_locks_end_hand_over(struct mount *m, const struct inode *locked)
 {
     for (struct handle *h = m->shared->mapped; h; h = h->mapped_next) {

@@ -34,8 +34,8 @@ bool held_nameless(struct mount *m, struct inode *n);
 bool held_retries(struct call *c, struct inode *n, const struct client_effect *e);
 /* The same for a call on the attributes of c->node. With -o cache=S that may have come by an outdated name. */
 bool held_retries_attr(struct call *c, const struct client_effect *e);
-/* These two count references to the pin of a removed file, for a change that has no open file. False: the file cannot
- * be addressed, and no reference was taken. */
+/* held_pin takes a reference to the pin of a removed file, for a change that has no open file, and held_unpin drops
+ * that reference. held_pin returns false, and takes no reference, if the file cannot be addressed. */
 bool held_pin(struct mount *m, const struct inode *n);
 void held_unpin(struct mount *m, const struct inode *n);
 void held_named(struct mount *m, struct inode *n); /* The file has got a name, or its last close has come. */

@@ -1,6 +1,7 @@
-/* The versions of a file between which only appends and this mount's changes in place lie. The kernel's pages are in
- * step with such changes, so a lock need not drop them. Readers also follow them if the store reports no origin, as
- * during an upgrade (P155). The store supplies attr.base, and the base before a change (KV_BASE_BEFORE). Pure. */
+/* Tracks the range of a file's versions that differ only by appends and by this mount's changes in place. The kernel's
+ * pages already reflect such changes, so a lock need not drop the pages. If the store reports no origin, as during an
+ * upgrade, readers use this range to follow the changes (P155). The store supplies attr.base, and the base before a
+ * change (KV_BASE_BEFORE). Pure. */
 #ifndef RGKV_FUSE_LINEAGE_H
 #define RGKV_FUSE_LINEAGE_H
 

@@ -16,7 +16,7 @@ static bool may_be_dirtied(const struct inode *n, uint64_t id)
     return false;
 }
 
-/* Pages from before an open with O_RDWR need no sums, because that open makes the kernel drop them. */
+/* Pages that were read before an open with O_RDWR need no checksums, because that open makes the kernel drop them. */
 void mapping_note_read(const struct handle *h, uint64_t offset, size_t len, struct bytes data)
 {
     if (may_be_dirtied(h->node, h->node_id))

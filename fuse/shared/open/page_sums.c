@@ -12,7 +12,7 @@ struct sum_chunk {
     UT_hash_handle hh;
 };
 
-/* Returns the sum of the first page of `data`. The kernel fills a short page with zeros, and so does this. */
+/* Returns the checksum of the first page of `data`. A short page is padded with zeros, as in the kernel. */
 static uint32_t sum_of(struct bytes data)
 {
     uint8_t padded[SUM_PAGE_BYTES];
@@ -73,7 +73,8 @@ static void chunk_forget(struct sum_chunk *c, uint64_t from, uint64_t to)
     }
 }
 
-/* A write covers a few chunks, which are looked up. A truncation covers more than the table has. */
+/* For a short range, as of a write, each chunk is looked up. A truncation covers more chunks than the table contains,
+ * so the whole table is scanned instead. */
 void page_sums_forget(struct page_sums *s, uint64_t from, uint64_t to)
 {
     if ((to - from) / SUM_CHUNK_BYTES >= page_sums_chunk_count(s)) {
@@ -94,7 +95,8 @@ uint64_t page_sums_oldest(const struct page_sums *s, uint64_t offset, size_t len
     return oldest;
 }
 
-/* The write ends at the kernel's size of the file. Bytes that were appended behind that end are therefore safe. */
+/* The write ends at the kernel's size of the file. It cannot overwrite bytes that were appended beyond that end, so a
+ * page also matches if only such bytes differ. */
 bool page_sums_match(const struct page_sums *s, uint64_t offset, size_t len, struct bytes stored)
 {
     struct bytes overwritten = bytes_first(stored, MIN(stored.len, len));

@@ -13,13 +13,14 @@ struct page_sums { /* {0} is empty. */
     struct sum_chunk *chunks;
 };
 
-/* The `len` bytes at `offset` are `data` and then zeros, in that version of the file. `offset` begins a page. */
+/* Sets the checksums of the `len` bytes at `offset`, which must begin a page. In that version of the file, these bytes
+ * are `data` followed by zeros. */
 void page_sums_set(struct page_sums *s, uint64_t version, uint64_t offset, size_t len, struct bytes data);
-/* Forgets the pages that have a byte from `from` up to `to`. */
+/* Forgets the checksums of all pages that overlap the range from `from` up to `to`. */
 void page_sums_forget(struct page_sums *s, uint64_t from, uint64_t to);
-/* Returns a version that is no newer than any in which these pages were set. UINT64_MAX: none of them has a sum. */
+/* Returns a lower bound of the versions for which these pages' checksums were set. UINT64_MAX: no page has one. */
 uint64_t page_sums_oldest(const struct page_sums *s, uint64_t offset, size_t len);
-/* True if writing `len` bytes at `offset` undoes no change. `stored` is what the file has in those pages now. */
+/* True if writing `len` bytes at `offset` undoes no change. `stored` is the current content of those pages. */
 bool page_sums_match(const struct page_sums *s, uint64_t offset, size_t len, struct bytes stored);
 
 /* The chunks are numbered in the order of their first use, and stay until page_sums_release. */

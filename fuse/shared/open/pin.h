@@ -16,7 +16,7 @@ struct pin {
     uint64_t origin;        /* kv_attr_origin */
     uint64_t hole_bytes;
     int64_t mtime_ns, ctime_ns;
-    uint64_t since_us;   /* when an open or an fstat brought the version; 0: a read has followed */
+    uint64_t since_us;   /* when an open or an fstat fetched the version; 0: it has been read since */
     bool may_write;      /* set once, by the owner: the handle may write as well */
     uint64_t next;       /* where the last read ended */
     bool ended;          /* that read returned nothing */
@@ -36,17 +36,17 @@ static inline bool pin_needs_store(const struct pin *p)
 }
 void pin_release(struct pin *p);
 void pin_drop(struct pin *p);
-/* A program that asks for the size now is not in the middle of reading: a while ago it read nothing, or read
- * all and awaits no end. */
+/* True if the program is not in the middle of reading: the pin has been unused for PIN_REST_US, and the program has
+ * either read nothing, or has read everything and is not expected to read again for the end of the file. */
 bool pin_rests(const struct pin *p, uint64_t now_us);
 
-/* True if the version was brought by an open or an fstat a moment ago, and has not been read. */
+/* True if an open or an fstat has just fetched the version, and the program has not read it yet. */
 bool pin_is_fresh(const struct pin *p, uint64_t now_us);
 
-/* True if a replacement lies between the pinned version and `a`, which may be older. An empty version is never
- * replaced, because any value continues it. */
+/* True if a replacement lies between the pinned version and `a`, which may be older. An empty pinned version never
+ * counts as replaced by a newer one, because any value continues it. */
 bool pin_replaced(const struct pin *p, const struct lineage *l, const struct kv_attr *a);
-/* True if `a` continues the pinned version, and a read that ends at `end` may give other bytes there. */
+/* True if a read that ends at `end` may return other bytes from the version `a` than from the pinned version. */
 bool pin_lags(const struct pin *p, const struct kv_attr *a, uint64_t end);
 /* The facts (enum read_fact) that the pin knows of a read at `offset`. */
 unsigned pin_facts(const struct pin *p, uint64_t offset, uint64_t now_us);

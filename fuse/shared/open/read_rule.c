@@ -12,11 +12,11 @@ static const struct read_case {
     /* A lock leads to the newest version, and the kernel's pages follow. Running code must stay as it is. */
     {READ_LOCKED | READ_ONLY_MAPPED, READ_FOLLOW},
     {READ_LOCKED, READ_NEWEST},
-    /* The kernel keeps pages, so those of a new value would mix with them. */
+    /* The kernel caches pages of the pinned version, and pages of a new value must not mix with them. */
     {READ_PAGED | READ_FOREIGN_PAGES, READ_FOLLOW},
     {READ_RENEWED, READ_NEWEST},
     {READ_PAGED, READ_FOLLOW},
-    /* The mount's own new value shows to a reader that has not begun, and to one that works on the file. */
+    /* A value that this mount has stored shows to a descriptor that has read nothing yet, or that has O_RDWR. */
     {READ_REPLACED_HERE | READ_NOTHING_READ, READ_NEWEST},
     {READ_REPLACED_HERE | READ_MAY_WRITE, READ_NEWEST},
     /* An empty version has no bytes that could mix. */

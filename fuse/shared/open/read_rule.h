@@ -4,7 +4,7 @@
 
 enum read_fact {
     READ_UNPINNED = 1 << 0,      /* the descriptor has no version: it has just written */
-    READ_RENEWED = 1 << 1,       /* the program has seen a newer version, whose bytes were not at hand */
+    READ_RENEWED = 1 << 1,       /* the program has seen a newer version, but the mount lacked its bytes */
     READ_FOREIGN_PAGES = 1 << 2, /* the kernel has pages of the pinned version through another descriptor */
     READ_PAGED = 1 << 3,         /* the kernel wants a page of the pinned version: for a mapping, sendfile or splice */
     /* pages are for all versions (-o cache, a writer in place, -o reexport), and this mount has seen another one */

@@ -38,8 +38,9 @@ static bool may_be_outdated(const struct mount *m)
     return m->options->cache_s > 0 || m->options->cache_kernel || m->cache.has_names || m->options->nfs;
 }
 
-/* True if the kernel may not repeat the call again. A wrong "yes" is harmless unless the name is outdated, so any retry
- * of the thread counts: another cause, such as a replaced link in the path, may have used up the kernel's only one. */
+/* True if the kernel may already have used its only retry of this call. A false positive is harmless unless the name is
+ * outdated, so otherwise any retry of the thread counts: another cause, such as a replaced link in the path, may have
+ * used up the kernel's retry. */
 static bool is_repeated(const struct call *c)
 {
     return may_be_outdated(c->m) ? was_found_again(c) : caller_is_retrying(call_thread(c), mount_now_us(c->m));

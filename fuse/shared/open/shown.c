@@ -4,8 +4,8 @@
 
 static bool is_open(const struct handle *h, uint64_t id) { return !h->released && h->node_id == id; }
 
-/* Returns the version that the handle's next read continues. A lock may have moved the pages on, and that version's
- * size with them (version_move_pages). */
+/* Returns the version that the handle's next read continues. That is the version of the kernel's pages if the handle
+ * has pages, or if a lock has moved the pages and the kernel's size to a newer version (version_move_pages). */
 static const struct pin *being_read(const struct handle *h)
 {
     const struct pin *pages = version_of_pages(&h->version);
@@ -17,8 +17,8 @@ static bool shows_old(const struct handle *h, const struct kv_attr *a)
     return being_read(h)->set && pin_replaced(being_read(h), &h->node->lineage, a);
 }
 
-/* True if the program may still use pages of its version. One that read(2) has told the end is a follower instead, and
- * the pages of a live file show the newest version. */
+/* True if the program may still use pages of its version. A program to which read(2) has returned the end of the file
+ * follows the file instead, and the pages of a live file show the newest version. */
 static bool uses_pages(const struct handle *h)
 {
     return h->version.paged && !h->version.pin.end_seen && !version_is_live(h->node, h->node_id);
@@ -118,9 +118,10 @@ static bool is_mid_read(const struct handle *h, const struct kv_attr *a)
     return !p->ended && !p->renew && !pin_rests(p, mount_now_us(h->m));
 }
 
-/* Returns the handle whose old version the caller sees, or NULL if it sees the newest one, as it does unless all its
- * descriptors are in the middle of one version. A caller without a known descriptor has inherited one that it has not
- * read yet. The kernel always stores the reply to a SETATTR, so that reply must suit the pages of any program. */
+/* Returns the handle whose old version the caller sees, or NULL if the caller sees the newest version. The caller sees
+ * an old version only if all its descriptors are in the middle of that version. A caller without a known descriptor is
+ * assumed to have inherited one that it has not read yet. The kernel always stores the reply to a SETATTR, so that
+ * reply must suit the pages of any program. */
 static struct handle *kept_by_caller(const struct call *c, const struct kv_attr *a)
 {
     struct handle *own = NULL, *other = NULL;
@@ -140,9 +141,9 @@ static struct handle *kept_by_caller(const struct call *c, const struct kv_attr 
     return moves_on ? NULL : own ? own : other;
 }
 
-/* True if the handle's pin goes to `a` when the caller sees that version. After a change in place this keeps the size
- * from going back if a replacement follows. After a replacement, a descriptor that another process is reading stays,
- * and so does one of a program that cannot be told from the caller. */
+/* True if the handle's pin moves to `a` when the caller sees that version. After a change in place, moving the pin
+ * keeps the size from going back if a replacement follows. After a replacement, a descriptor in the middle of a read
+ * moves only if it is known to belong to the caller's process. */
 static bool follows_caller(const struct call *c, struct handle *h, const struct kv_attr *a)
 {
     const struct pin *p = being_read(h);
@@ -153,7 +154,8 @@ static bool follows_caller(const struct call *c, struct handle *h, const struct 
     return !uses_pages(h) && (!is_mid_read(h, a) || program_of(h) == task_process(call_thread(c)));
 }
 
-/* Returns the first handle that may follow the caller. This avoids a search, since a file may be open many times. */
+/* Returns the file's list of handles, or NULL if none of them can need to move to `a`. NULL saves a search, which
+ * matters because a file may be open many times. */
 static struct handle *candidates(const struct call *c, const struct kv_attr *a)
 {
     return version_is_kept(c->m) && c->node->opened && c->node->opened != a->version ? c->node->handles : NULL;
@@ -177,7 +179,8 @@ static void follow(struct handle *h, const struct kv_attr *a, struct bytes head)
     }
 }
 
-/* Lets the caller's future pages come from the version that it reads, because the kernel gets that version's size. */
+/* Releases the older version that the caller's handle keeps for page reads. Future pages then come from the version
+ * that the caller reads, whose size the kernel is about to receive. */
 static void forget_old_pages(const struct call *c, struct handle *h)
 {
     if (being_read(h) == version_of_pages(&h->version) || !is_callers(c, h) || version_has_foreign_pages(h))

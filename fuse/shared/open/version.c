@@ -167,9 +167,9 @@ static uint64_t choose(struct call *c, struct inode *n, const struct kv_attr *a)
 
 bool version_is_kept(const struct mount *m) { return m->options->cache_s == 0 && !m->options->reexport; }
 
-/* Gives the second attempt of an open that has missed its file an alias, so that no other program can fail it again.
- * An open without O_TRUNC shares the id of a live file instead, which has its programs' pages and leases, and
- * version_fits accepts that attempt. */
+/* Prepares an alias for the second attempt of an open that has missed its file, so that no other program can make that
+ * attempt fail, too. If the file is live, an open without O_TRUNC shares the file's id instead, because the pages and
+ * leases of the other programs belong to that id. version_fits accepts such an attempt. */
 static void prepare_after_miss(const struct call *c, const struct inode *n)
 {
     struct retry *retry = replaced_retry(c, inode_parent(n), inode_name(n));

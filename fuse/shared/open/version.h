@@ -18,10 +18,10 @@
  * kernel answers lookups itself, and there is only one id. The processes of an LMDB environment also share one id
  * (open/lmdb.h).
  *
- * With `-o reexport` open files keep no version: they read the newest one that the mount has seen. That serves a layer
- * with its own page cache whose process the mount cannot recognise (shown.h), such as an NFS server. Each file also has
- * only one id: an alias would give NFS clients a handle that becomes stale, and an NFS server does not retry a call
- * after ESTALE. */
+ * With `-o reexport` open files keep no version: they read the newest one that the mount has seen. The option is for a
+ * layer with its own page cache, such as an NFS server, if the mount cannot recognise the layer's process (shown.h).
+ * Each file also has only one id: an alias would give NFS clients a handle that becomes stale, and an NFS server does
+ * not retry a call after ESTALE. */
 #ifndef RGKV_FUSE_VERSION_H
 #define RGKV_FUSE_VERSION_H
 
@@ -54,7 +54,7 @@ void version_opened(struct handle *h, const struct kv_attr *a, struct bytes head
 /* True if a file may be open to read in a version that `a` has replaced. */
 bool version_has_old_readers(const struct inode *n, const struct kv_attr *a);
 
-/* The next read or page uses the newest version, unless the kernel has pages already. */
+/* Makes the next read or page read use the newest version, unless the kernel has pages already. */
 void version_renew(struct handle *h);
 /* True if the kernel has pages through another open file with the same node id. */
 bool version_has_foreign_pages(const struct handle *self);
@@ -66,8 +66,8 @@ bool version_is_shared(const struct handle *h);
 /* The handle's node id moves to the version `a`, which begins with `head`, and so do all its readers with pages. The
  * others go on reading their versions. True if one with pages has moved: the kernel must drop them. */
 bool version_move_pages(struct handle *h, const struct kv_attr *a, struct bytes head);
-/* True if a read must use the version of the handle's node id: a read of a page, and the reads after that until
- * one moves on. The pin then returns to that version. */
+/* True if a read must use the version of the handle's node id: a read of a page, and all later reads until one of them
+ * moves to a newer version. The pin then returns to that version. */
 bool version_pin_pages(struct handle *h, bool of_page);
 /* Call it before the pin moves to another version: the kernel may still request pages of the present one. */
 void version_save(struct handle *h);

@@ -27,8 +27,8 @@ static void reply_absent(struct call *c)
         call_reply_errno(c, ESTALE);
 }
 
-/* Replies with attributes that only the caller gets. The kernel does not store a reply that an invalidation has
- * overtaken, but still returns it from stat(2). */
+/* Replies with attributes that the caller receives, but that the kernel does not cache. If an invalidation overtakes a
+ * reply, the kernel still returns the reply from stat(2), but does not store it. */
 static void reply_to_caller_only(struct call *c, const struct stat *st)
 {
     (void)fuse_lowlevel_notify_inval_inode(c->m->fuse, c->node_id, -1, 0); /* this form never blocks */
@@ -71,7 +71,8 @@ static void reply_stored(struct call *c, const struct kv_reply *r)
     reply_with_timeout(c, &st);
 }
 
-/* An open file may go on changing after its removal, so its last attributes do not suffice. */
+/* Handles the store's reply to a GETATTR. An open file can still change after its removal, so the request is repeated
+ * for the removed file, instead of using the last known attributes. */
 static void getattr_done(struct call *c, const struct client_effect *e)
 {
     struct inode *n = c->node;

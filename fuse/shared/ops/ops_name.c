@@ -170,8 +170,8 @@ static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
     call_ask(&c->call, &q, done);
 }
 
-/* Handles the reply to a lookup's GET, which fetches the target of a link, and waits for an unfinished value as an open
- * does. For a repeated call, a buffered creation is stored first, so that the call finds a stored file. */
+/* Handles the reply to a lookup's GET. That GET fetches the target of a link, and waits for an unfinished value as an
+ * open does. For a repeated call, a buffered creation is stored first, so that the call finds a stored file. */
 static void lookup_fetched(struct call *call, const struct client_effect *e)
 {
     struct name_call *c = (struct name_call *)call;

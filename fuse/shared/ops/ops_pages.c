@@ -1,10 +1,10 @@
-/* The write-back of a mapping's pages (P160). The kernel writes whole pages, up to the size that it has last seen. So a
- * page could undo the change of another mount, or extend a file that another mount has shortened.
+/* The write-back of a mapping's pages (P160). The kernel writes whole pages, up to the size that it has last seen. A
+ * page could therefore undo the change of another mount, or extend a file that another mount has shortened.
  *
- * Pages are therefore stored by a Patch that is conditional on the file's version, and that ends at the size of this
- * version. If the file has changed since the kernel read a page, the stored page is first compared with its checksum
- * (open/page_sums.h). A page that differs is refused. One such Patch is in flight for a file, and it takes as many of
- * the waiting write-backs as fit. */
+ * To prevent that, pages are stored by a Patch that is conditional on the file's version, and that ends at the size of
+ * this version. If the file has changed since the kernel read a page, the stored page is first compared with its
+ * checksum (open/page_sums.h). A page that differs is refused. Each file has at most one such Patch in flight, which
+ * carries as many of the waiting write-backs as fit. */
 #include <utlist.h>
 
 #include "fuse/core/call/park.h"
@@ -19,10 +19,10 @@
 struct sender {
     struct call call; /* node: the file */
     struct handle *h;
-    bool blocks;     /* It keeps this mount's commits from changing the version. */
-    bool contended;  /* The version has changed under it, so it takes only one write-back. */
+    bool blocks;     /* The sender has blocked this mount's commits, so that they cannot change the version. */
+    bool contended;  /* The version has changed during an attempt, so the sender takes only one write-back. */
     bool sent;       /* A Patch may have been applied. */
-    uint64_t offset; /* Of the write-back whose pages it fetches. */
+    uint64_t offset; /* The offset of the write-back whose stored pages are being fetched. */
 };
 
 static struct mapping *mapping_in(const struct call *c) { return c->node->mapping; }
@@ -39,7 +39,8 @@ static void write_end(struct write_call *w, enum rgkv_err err, const char *why)
     w->pages.then(&w->call, err, why);
 }
 
-/* A page whose Patch has an unknown outcome may be stored or not, so neither checksum is reliable. */
+/* Forgets the checksums of a write-back whose Patch has an unknown outcome. The store may have the old or the new
+ * pages, so neither checksum is reliable. */
 static void forget_sums(const struct write_call *w)
 {
     mapping_note_change(w->call.node, w->offset, w->offset + w->data.len);
@@ -73,8 +74,8 @@ static void unblock(struct sender *s)
     }
 }
 
-/* Gives the result to the write-backs that were taken, and starts the next sender. Errors that would meet the other
- * write-backs as well end them, too, so that they do not wait for one time-out after another. */
+/* Gives the result to the write-backs that were taken, and starts the next sender. Any error other than a lack of space
+ * also ends the other queued write-backs, so that they do not wait for one time-out after another. */
 static void sender_end(struct sender *s, enum rgkv_err err, const char *why)
 {
     struct mapping *mapping = mapping_in(&s->call);
@@ -149,7 +150,8 @@ static void patched(struct call *call, const struct client_effect *e)
     }
 }
 
-/* The pages behind the end are dropped only if the size is the newest one. */
+/* Handles the STAT for write-backs that lie wholly beyond the end of the file. They are dropped only if the file has
+ * not grown meanwhile. */
 static void size_confirmed(struct call *call, const struct client_effect *e)
 {
     if (!e->err && e->reply->attr.size <= mapping_in(call)->size) {
@@ -249,7 +251,7 @@ static void take_writes(struct sender *s)
     const struct write_call *first = mapping->queue;
     unsigned count = 0, count_max = s->contended || first->alone ? 1 : PATCH_RANGES_MAX;
     size_t bytes = 0;
-    s->call.skips_space_wait = !first->alone; /* A refused write-back comes again alone, and waits then. */
+    s->call.skips_space_wait = !first->alone; /* A refused write-back is retried alone, and only then waits. */
     s->call.opened = first->call.opened;
     for (struct write_call *w = mapping->queue; w; w = w->pages.next) {
         bytes += w->data.len;
@@ -261,7 +263,7 @@ static void take_writes(struct sender *s)
     }
 }
 
-/* The file was removed before it was stored, so its bytes are in this mount alone. */
+/* Writes the queued pages to a file that was removed before it was stored, and so exists only in this mount. */
 static void write_to_orphan(struct sender *s)
 {
     struct inode *n = s->call.node;
@@ -311,7 +313,7 @@ static void unblocked(struct call *call, enum rgkv_err err, const char *why)
 
 static bool is_unblocked(const struct call *c, const struct inode *n) { return !inode_writeback_blocked(n); }
 
-/* Waits until no removal of the file runs, and no commit. */
+/* Waits until neither a removal nor a commit of the file is in progress. */
 static void await_turn(struct call *call)
 {
     call->bypasses_buffer = false;

@@ -281,8 +281,9 @@ static bool is_leased(const struct read_call *c)
            client_attr_leased_until_us(net_client_engine(c->call.m->client), n->ino, n->last.version) > mount_boot_us();
 }
 
-/* Asks for the attributes first, which a read lease provides without a request. The pin moves only if it must, so
- * that the prefetched blocks of a growing file stay valid. */
+/* Reads the pinned version, including its later appends and changes in place. The function first checks the attributes,
+ * which a read lease provides without a request. The pin moves only if it must, so that the prefetched blocks of a
+ * growing file stay valid. */
 static void read_following(struct read_call *c)
 {
     const struct pin *p = &c->h->version.pin;

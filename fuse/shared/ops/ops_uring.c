@@ -16,7 +16,7 @@ struct search_call {
     uint64_t st_ino;
     bool write;
     struct uring_finding finding;
-    uint64_t size; /* Of the file, if it has grown. */
+    uint64_t size; /* The file's new size, if it has outgrown the kernel's size. */
 };
 
 static struct uring_stream *stream_of(struct handle *h, bool write)
@@ -38,8 +38,8 @@ static void poll_reply(struct call *call, enum rgkv_err err, const char *why)
     handle_unref(h);
 }
 
-/* True if the value `a` has grown beyond the size that the kernel knows. Only a file without pages and buffered writes
- * counts, because its size matters to nobody else. */
+/* True if the value `a` has grown beyond the size that the kernel knows. A file with cached pages or buffered writes is
+ * excluded, because other users depend on the kernel's size of such a file. */
 static bool has_outgrown_kernel(const struct handle *h, const struct kv_attr *a)
 {
     struct inode *n = h->node;
@@ -47,7 +47,7 @@ static bool has_outgrown_kernel(const struct handle *h, const struct kv_attr *a)
            !(h->version.pin.set && pin_replaced(&h->version.pin, &n->lineage, a));
 }
 
-/* Raises the kernel's size by storing the last byte, which is the only notification that does so. */
+/* Raises the kernel's size by storing the file's last byte in the page cache. No other notification raises the size. */
 static void end_fetched(struct call *call, const struct client_effect *e)
 {
     struct search_call *c = (struct search_call *)call;
@@ -74,7 +74,8 @@ static void size_checked(struct call *call, const struct client_effect *e)
                   end_fetched);
 }
 
-/* The kernel ends the announced read at the size that it knows, so the reply waits until that size is current. */
+/* Announces the result of the search, and replies to the poll. The kernel ends the announced read at the size that it
+ * knows, so the reply waits until that size is current. */
 static void searched(uv_work_t *work, int status)
 {
     struct search_call *c = work->data;

@@ -27,7 +27,7 @@ static void write_release(struct call *call)
     struct write_call *c = (struct write_call *)call;
     if (!c->of_map)
         failed_direct_write_ends(&c->h->failed_direct, c->offset + c->data.len, c->direct || c->h->uring.written, call->number != 0);
-    else if (call->number == EIO && c->h->node->write_loss != RGKV_IO) /* Another mount prevails, so no copy is kept. */
+    else if (call->number == EIO && c->h->node->write_loss != RGKV_IO) /* Another mount's data wins: keep no copy. */
         commit_note_loss(c->h->node, RGKV_FENCED);
     else if (call->number)
         refused_pages_add(call->m, c->h->node, c->offset, buf_bytes(&c->data), call->number);

@@ -9,8 +9,8 @@ struct write_call {
     struct handle *h;
     uint64_t offset;
     struct buf data;       /* a copy, since the write may have to wait */
-    bool of_map;           /* the kernel's pages of a map, whatever the file was opened with */
-    bool at_end;           /* O_APPEND as it is by now, for fcntl(2) sets and clears it */
+    bool of_map;           /* a write-back of mapped pages, whatever the flags of the open were */
+    bool at_end;           /* the current state of O_APPEND, which fcntl(2) can set and clear */
     bool synchronous;      /* O_SYNC, O_DSYNC, RWF_SYNC, RWF_DSYNC or a mount with -o sync */
     bool direct;           /* O_DIRECT */
     bool alone;            /* it gets a request of its own, and bypasses the write buffer */
@@ -20,14 +20,14 @@ struct write_call {
 
     struct { /* While it is in the queue of its file's mapping. */
         call_then *then;
-        bool taken;       /* The sender works on it. */
-        uint64_t version; /* The pages were made from the bytes that this version has. */
+        bool taken;       /* The current sender has taken this write-back. */
+        uint64_t version; /* The version of the file from which the pages were made. */
         struct write_call *prev, *next;
     } pages;
 };
 
-/* Stores the pages of a write-back. The earlier writes to the file must be stored already. `then` gets IO if the pages
- * would undo a change by another mount. */
+/* Stores the pages of a write-back. The earlier writes to the file must be stored already. `then` receives RGKV_IO if
+ * the pages would undo a change by another mount. */
 void write_back_pages(struct write_call *c, call_then *then);
 
 #endif

@@ -228,7 +228,7 @@ void locker_replied(struct locker *l, uint64_t id, const struct client_effect *d
     case REQUEST_SETTLE:
         barrier_settled(l, r->unsettled, done->err);
         break;
-    case REQUEST_LOST: /* After a failure the lease runs out instead. */
+    case REQUEST_LOST: /* A failure needs no retry, because the lease then runs out instead. */
         break;
     }
     lock_request_free(r);

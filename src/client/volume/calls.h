@@ -42,7 +42,7 @@ struct call {
     bool cancelled; /* The caller has cancelled the call, which stays until the store has decided. */
     bool accepted;  /* A write-back that has got its result early (write_back.h). Its tag is no longer valid. */
     uint64_t space_deadline_us; /* The disks had no room for its change, which is repeated until then. Or 0. */
-    uint64_t first_refusal_us, last_refusal_us; /* For lack of space. */
+    uint64_t first_refusal_us, last_refusal_us; /* When its change was first and last refused for lack of space. */
     struct buf copies;
     struct call *prev, *next;
 };

@@ -296,7 +296,8 @@ static bool wait_for_space(struct volume *v, struct call *c)
         c->space_deadline_us = v->now_us + MIN(SPACE_WAIT_US, timeout_us - timeout_us / 8);
         c->first_refusal_us = c->last_refusal_us = v->now_us;
     }
-    /* The reply may be late, but the leader has judged this attempt after the previous refusal. */
+    /* Count the wait only up to the previous refusal. This reply may have been delayed, so all that is known is that
+     * the leader judged this attempt after that refusal. */
     if (c->last_refusal_us - c->first_refusal_us >= v->space_wait_us || c->cancelled ||
         v->now_us >= c->space_deadline_us)
         return false;

@@ -187,8 +187,9 @@ static enum rgkv_err check_seat(const struct fleet *f, const struct seat *s, con
     return RGKV_OK;
 }
 
-/* Refuses a departure that would drop a complete copy (P156). Only a voter stays until its copy is replaced. Where
- * the policy decides the size, a joining member that is to vote has caught up before. */
+/* Refuses a departure that would drop a complete copy (P156). A departing voter stays until its copy is replaced, but a
+ * member without a vote is dropped at once. If the policy decides the group's size, a joining member that has been
+ * promised a vote has already caught up. */
 static enum rgkv_err check_joiner(const struct fleet *f, const struct seat *s, struct buf *why)
 {
     const struct ctrl_member *m = s->member;

@@ -273,8 +273,9 @@ enum rgkv_err lock_close(struct op *o)
     return RGKV_OK;
 }
 
-/* Fences the client's sessions at once. Its mount may still grant locks from its holdings, so the sessions keep them,
- * and the files cannot leave the fenced directories (P159). A session in the root is fenced in all directories. */
+/* Fences the client's sessions at once. The client's mount may still grant locks from its holdings, so the sessions
+ * keep these holdings, and the files cannot leave the fenced directories (P159). A session in the root is fenced in all
+ * directories. */
 void lock_end_client(struct op *o)
 {
     uint64_t client = target_of(o->q).client, token = 0;

@@ -68,8 +68,8 @@ enum rgkv_err precheck_stat_file(struct node *n, struct replica *r, const struct
     return err;
 }
 
-/* On a full disk, the file's size decides whether a change may be logged (P144). This function reads the size first, so
- * that the verdict does not depend on the cache. The results are those of prefetch_read(). */
+/* Prefetches the file's size if a disk is full. The size then decides whether a change may be logged (P144), and that
+ * verdict must not depend on the cache. The results are those of prefetch_read(). */
 static enum rgkv_err prefetch_size(struct node *n, struct replica *r, const struct kv_request *q, struct check *c)
 {
     struct kv_reply unused;

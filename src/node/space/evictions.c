@@ -24,7 +24,7 @@ void evictions_space_wanted(const struct node *n, struct replica *r)
     r->evictions.wanted_until_us = n->now_us + UPLOAD_OVERDUE_US;
 }
 
-/* The returning space is sampled each second, so it shows an evicted upload only after a moment. */
+/* The returning space is sampled only once a second, so after an eviction writers are told to wait for a moment. */
 void evictions_applied(struct node *n, struct replica *r, bool has_evicted)
 {
     r->evictions.applied_us = n->now_us;
@@ -99,7 +99,7 @@ bool evictions_are_urgent(const struct node *n, const struct replica *r)
 
 static bool has_machine(const struct replica *r) { return r->state == REPLICA_RUNNING && r->kv; }
 
-/* A follower has no clock of the group, so it counts on from its last entry. */
+/* Returns the group's current time. A follower lacks the group's clock, so it adds the time since its last entry. */
 static uint64_t group_time_us(const struct node *n, const struct replica *r)
 {
     return replica_is_leader(r) ? replica_time_us(n, r) : kv_time_us(r->kv) + (n->now_us - r->evictions.applied_us);
@@ -131,9 +131,9 @@ static bool silent_uploads_suffice(const struct node *n, struct refusal w, uint6
     return bytes && returning_is_expected_with(n, w.leader, bytes, w.bytes);
 }
 
-/* Returns how long the write must have waited so that too few uploads have been silent since its first refusal (P158).
- * The wait for overdue uploads of other groups is bounded, because their leaders may see signs of life that are not
- * logged. */
+/* Returns how long the write must have waited before its refusal is final (P158). After such a wait, the uploads that
+ * have been silent since the write's first refusal are too small to free enough space. The wait for overdue uploads of
+ * other groups is bounded, because their leaders may see signs of life that are not logged. */
 static uint64_t doubt_us(const struct node *n, struct refusal w)
 {
     if (!silent_uploads_suffice(n, w, 0))

@@ -39,7 +39,7 @@ uint64_t evictions_note_refusal(struct node *n, struct replica *r, const struct 
 /* True if this node's disk needs the space of the idle uploads of the group of `r`. */
 bool evictions_disk_wants_space(const struct node *n, const struct replica *r);
 void evictions_space_wanted(const struct node *n, struct replica *r); /* Another member of the group has said so. */
-void evictions_applied(struct node *n, struct replica *r, bool has_evicted); /* After each command. */
+void evictions_applied(struct node *n, struct replica *r, bool has_evicted); /* Call it after each command. */
 /* The quota of a credential (auth/quota.h) needs the space of this idle upload. */
 void evictions_want(struct node *n, uint64_t gid, uint32_t shard, uint64_t id);
 

@@ -16,7 +16,7 @@
 
 #define RUN_ROWS_BEFORE_JUMP 64u /* A jump costs about as much as this many rows. */
 #define RUN_ROW_BYTES 4096u      /* This many bytes of a value count as one more row. */
-#define REPEATS_MAX 4u           /* Of one step, until two results agree. */
+#define REPEATS_MAX 4u           /* How often a step is repeated at most, until two results agree. */
 
 static struct bytes key_of(const rocksdb_iterator_t *i)
 {

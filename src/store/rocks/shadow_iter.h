@@ -19,7 +19,7 @@ struct shadow_iter {
     /* The key of the last row that the shadow has skipped because a range deletion hides it. If the step from that row
      * fails, the shadow returns to this key. */
     struct buf hidden;
-    bool is_ahead; /* The main iterator's row was deleted between the creation of the two iterators. */
+    bool is_ahead; /* The shadow has passed the main iterator's row, which was deleted before the shadow was made. */
 };
 
 /* Must follow the creation of the main iterator with `read`, `snapshot` and `to`. Changes and restores `read`. */

@@ -420,8 +420,9 @@ static enum rgkv_err try_removal(struct sim *s)
     return err;
 }
 
-/* Machine 2 has caught up, and waits for machine 1, because they get their votes together. Machine 3 is no successor:
- * it can hold all shards only if they arrive one by one, as in a drain. */
+/* Removes machine 2 while it has a complete copy but no vote. It waits for machine 1, because the two receive their
+ * votes together. Machine 3 cannot be the successor: it can hold all shards only if they arrive one by one, as in a
+ * drain. */
 static void copy_without_a_vote_stays(struct sim *s)
 {
     struct ctrl_join_group *g = &s->bed->admins[0].groups[0];

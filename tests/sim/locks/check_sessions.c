@@ -128,7 +128,7 @@ static void session_ended(struct sim *s, struct session *session, enum kv_op op,
                  (unsigned long long)session->token);
 }
 
-/* Follows a session that an operator has ended, for as long as the shard keeps it for its lease. */
+/* Records how long the shard keeps a session that an operator has ended, while it waits for the end of the lease. */
 static void follow_revocation(struct sim *s, const struct kv *k, struct session *session)
 {
     const struct lock_session *stored = kv_lock_session(k, session->shard, session->token);

@@ -53,7 +53,8 @@ struct session {
     uint64_t confirmed_us; /* The mount submitted its newest confirmed renewal then. 0: never. */
     enum session_end end;
     uint64_t ended_us;
-    /* After an operator's end, the shard kept its holdings until then. UINT64_MAX: it still does. */
+    /* The time until which the shard kept the session's holdings after an operator's end. UINT64_MAX: it still keeps
+     * them. */
     uint64_t kept_until_us;
     /* The mount may grant locks after the end: a clock has jumped, or an operator has ended a session without P159. */
     bool may_grant_on;

@@ -21,7 +21,7 @@ def map_file(fd: int) -> bytes:
 
 
 def map_quietly(fd: int) -> None:
-    """After a lock call on the file, the mount does not drop the pages to see whether they have changed."""
+    """Maps the file after a lock call, which keeps the mount from dropping the pages to search for changes."""
     conflict(fd, SH)
     map_file(fd)
 
@@ -169,7 +169,7 @@ def two_mounts_that_change_one_page_lose_nothing_silently(a: str, b: str) -> Non
 
 
 def touch(fd: int) -> bytes:
-    """The kernel reads the page for the write to the pipe, so that a failure is EFAULT and no signal."""
+    """Returns the first byte of a mapping. It is read through a pipe, so that a failure is EFAULT and not SIGBUS."""
     with mmap.mmap(fd, PAGE) as page:
         out, into = os.pipe()
         os.write(into, page)

@@ -208,7 +208,8 @@ def a_cached_name_of_a_replaced_file_leads_to_the_new_one(a: str, b: str) -> Non
 
 @case
 def a_ttl_for_a_replaced_file_that_is_open_is_no_matter_of_permissions(a: str, b: str) -> None:
-    """ESTALE makes the kernel repeat a call by name. A descriptor shows that first result."""
+    """The first attempt must fail with ESTALE, so that the kernel repeats a call by name. A call through a descriptor
+    is not repeated, so it shows that error."""
     put(f"{b}/f")
     with open(f"{a}/f", "rb") as old:
         replace(f"{b}/f", b"new")

@@ -1,6 +1,6 @@
 #!/bin/bash
 # A default mount can be shared again through bindfs and mergerfs: a file that is opened after a change shows that
-# change whole, also while an earlier reader has it open (follow_layers.py). tests/long/virtiofs.sh has virtiofsd.
+# whole change, even while an earlier reader has it open (follow_layers.py). tests/long/virtiofs.sh has virtiofsd.
 #     TARGETS=ext4       some of "shared ext4"; RGKVFS_FULL=1 runs both, to check the test itself
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
 [ -z "${RGKVFS_FULL:-}" ] || : "${TARGETS:=shared ext4}"

@@ -1,6 +1,7 @@
 """The cases of follow-layers.sh. `a` is a layer above a default mount, and `b` is another mount.
 
-No case renames a file over the name: these layers have one page cache for each path, so that mixes even on ext4."""
+No case renames a file over the name: these layers have one page cache for each path, so a rename mixes two values even
+on ext4."""
 import os
 from collections.abc import Callable
 from pathlib import Path

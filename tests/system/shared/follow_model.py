@@ -83,7 +83,7 @@ class Descriptor:
     file: File
     flags: int
     position: int = 0
-    has_read: bool = False  # Its fstat then leaves the kernel's size to the readers of a replaced version.
+    has_read: bool = False  # Its fstat then keeps the kernel's size, which readers of a replaced version need.
     met_rdwr: bool = False  # Its mount has had the file open with O_RDWR meanwhile.
 
     def __str__(self) -> str:
@@ -117,7 +117,7 @@ class Run:
                                   self.seek_end: 0.7, self.read_to_end: 2, self.disturbed_pass: 1.5, self.inotify: 0.7})
 
     def choose(self, weights: dict[Any, float]) -> dict[Any, float]:
-        """Makes some kinds of steps rare in this seed, so that the others meet more often."""
+        """Makes some kinds of steps rare in this seed, so that the other kinds are combined more often."""
         varied = {step: weight * self.random.choice([0.1, 1, 1]) for step, weight in weights.items()}
         return {step: weight for step, weight in varied.items() if step.__name__ not in WITHOUT}
 

@@ -137,7 +137,7 @@ class View:
                 view.is_unread, view.got_end = True, False
         unrefuted = {state for state in range(min(self.states), file.newest)
                      if not file.is_replaced(state) and explains(file.states[state].data)}
-        self.states = matching | unrefuted  # A result that a change has left alone does not count as seeing it.
+        self.states = matching | unrefuted  # A result that a change did not affect does not show that it was seen.
 
     def check_read(self, offset: int, count: int, result: bytes, by_pages: bool) -> None:
         def explains(data: bytes) -> bool:

@@ -121,7 +121,7 @@ def start_again(log: Log, open_new_log: Callable[[], int]) -> None:
 
 
 def redirect(log: Log) -> None:
-    """prog >log"""
+    """Writes the log as `prog >log` does."""
     start_again(log, lambda: os.open(log.path, os.O_WRONLY | os.O_TRUNC))
 
 
@@ -176,7 +176,7 @@ class Followers(ExitStack):
         return output
 
     def start_idle_readers(self, directory: str) -> None:
-        """Each reads one line and keeps its log open, as a pager does."""
+        """Starts idle readers, each of which reads one line and keeps its log open, as a pager does."""
         for log in self.logs:
             reader = self.start(["sh", "-c", 'exec <"$0" && read -r line && echo "$line" && exec sleep infinity',
                                  f"{directory}/{log.name}"])
@@ -188,7 +188,7 @@ class Followers(ExitStack):
                        self.new_output(log, follower))
 
     def start_rsyslog(self, directory: str, follower: str) -> None:
-        """Its configuration has files as the only inputs and outputs."""
+        """Starts rsyslog with a configuration whose only inputs and outputs are files."""
         work = self.work / follower.replace(" ", "-")
         work.mkdir()
         inputs = [RSYSLOG_INPUT.format(log=f"{directory}/{log.name}", name=log.name,
