@@ -7,7 +7,8 @@
 #include "fuse/shared/lock/lanes.h"
 #include "fuse/shared/lock/refresh.h"
 
-#define WAIT_MS 10000u /* The locks of a dead mount pass on within this time. */
+/* The locks of a dead mount pass on within this time. The kernel repeats a failed read of a page, which waits again. */
+#define WAIT_MS 10000u
 #define PAUSE_MS 125u
 #define PAUSES_MAX 8u
 

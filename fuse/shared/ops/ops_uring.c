@@ -58,7 +58,8 @@ static void end_fetched(struct call *call, const struct client_effect *e)
     struct notifier *lane = lane_notifier(call->m, call->node);
     notifier_store_last_byte(lane, c->h->node_id, c->size, e->reply->data.data[0]);
     notifier_drop_pages(lane, c->h->node_id);
-    *inode_kernel_size(call->node, c->h->node_id) = c->size;
+    uint64_t *kernel_size = inode_kernel_size(call->node, c->h->node_id);
+    *kernel_size = MAX(*kernel_size, c->size);
     notifier_send(lane, call, poll_reply);
 }
 
