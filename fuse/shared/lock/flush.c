@@ -5,7 +5,7 @@
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/kernel_check.h"
 #include "fuse/shared/lock/lanes.h"
-#include "fuse/shared/lock/map_lock.h"
+#include "fuse/shared/lock/map_unlock.h"
 #include "fuse/shared/open/siblings.h"
 
 enum flush_step { FLUSH_PAGES, FLUSH_CALLS, FLUSH_BUFFERS };

@@ -5,20 +5,12 @@
 #include "fuse/core/call/sleep.h"
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/lanes.h"
-#include "fuse/shared/lock/refresh.h"
+#include "fuse/shared/lock/map_unlock.h"
 
 /* The locks of a dead mount pass on within this time. The kernel repeats a failed read of a page, which waits again. */
 #define WAIT_MS 10000u
 #define PAUSE_MS 125u
 #define PAUSES_MAX 8u
-
-struct map_lock_call {
-    struct call call; /* node: the file */
-    uint64_t node_id; /* The node id whose pages the probe drops. */
-    uint32_t pid;
-    struct later *limit;
-    unsigned pauses, next_chunk, n_chunks;
-};
 
 static struct lock_file file_of(const struct inode *n) { return (struct lock_file){.id = n->ino}; }
 
@@ -39,11 +31,6 @@ static struct map_lock *lock_of(const struct call *c)
     return mapping && mapping->lock.call == c ? &mapping->lock : NULL;
 }
 
-static void unlock(struct mount *m, const struct inode *n)
-{
-    locker_closed(m->locker, file_of(n), MAP_LOCK_OWNER, mount_boot_us());
-}
-
 /* Ends the call, and leaves its lock in `state`. A grant may arrive after the lock was given up, and is then undone. */
 static void finish(struct call *c, enum map_lock_state state)
 {
@@ -56,7 +43,7 @@ static void finish(struct call *c, enum map_lock_state state)
     }
     state = c->node->mapping ? c->node->mapping->lock.state : MAP_LOCK_FREE;
     if (state == MAP_LOCK_FREE || state == MAP_LOCK_WAIVED)
-        unlock(m, c->node);
+        map_unlock(m, c->node);
     if (limit)
         later_forget(limit);
     call_end(c);
@@ -157,12 +144,6 @@ static void tried(struct call *call, const struct lock_result *r)
         answered(call, r);
 }
 
-static void lose_patience(struct call *call)
-{
-    ((struct map_lock_call *)call)->limit = NULL;
-    call_cancel(call);
-}
-
 static void begin_asking(struct handle *h, struct map_lock *l)
 {
     struct map_lock_call *c = call_begin(h->m, NULL, "lock", sizeof *c);
@@ -170,16 +151,11 @@ static void begin_asking(struct handle *h, struct map_lock *l)
     c->call.by_design = true;
     c->node_id = h->node_id;
     c->pid = (uint32_t)h->users.opener;
-    c->limit = later(&c->call, WAIT_MS, lose_patience);
+    c->limit = later(&c->call, WAIT_MS, map_lock_lose_patience);
     l->pages_wait = l->state == MAP_LOCK_FREE;
     l->state = MAP_LOCK_ASKING;
     l->call = &c->call;
     ask(&c->call, LOCK_CALL_TRY, tried);
-}
-
-static bool is_decided(const struct call *c, const struct inode *n)
-{
-    return n->mapping->lock.state != MAP_LOCK_ASKING || !n->mapping->lock.pages_wait;
 }
 
 void map_lock_await(struct handle *h, struct call *c, call_then *then)
@@ -192,7 +168,7 @@ void map_lock_await(struct handle *h, struct call *c, call_then *then)
     } else if (l->state == MAP_LOCK_FREE) {
         l->state = MAP_LOCK_WAIVED;
     }
-    park(c, h->node, is_decided, then);
+    park(c, h->node, map_lock_is_decided, then);
 }
 
 bool map_lock_is_refused(const struct inode *n) { return n->mapping->lock.state == MAP_LOCK_FREE; }
@@ -205,54 +181,4 @@ void map_lock_note_change(struct handle *h)
     l->changed = true;
     if (l->state == MAP_LOCK_WAIVED && needs_lock(h))
         begin_asking(h, l);
-}
-
-/* ---- giving it up ---- */
-
-/* Releases the lock, or abandons the request for it, and leaves the lock in `state`. Callbacks must not run inside the
- * caller, so the lock's call is only detached here, and ends later. */
-static void give_up(struct mount *m, struct inode *n, enum map_lock_state state)
-{
-    struct map_lock *l = &n->mapping->lock;
-    struct map_lock_call *c = (struct map_lock_call *)l->call;
-    if (l->state == MAP_LOCK_HELD)
-        unlock(m, n);
-    if (c && c->limit) {
-        later_forget(c->limit);
-        c->limit = later(&c->call, 0, lose_patience);
-    }
-    l->state = state;
-    l->call = NULL;
-}
-
-void map_lock_give_up(struct mount *m, struct inode *n)
-{
-    if (n->mapping)
-        give_up(m, n, MAP_LOCK_WAIVED);
-}
-
-/* Returns the file's top-level directory, or the highest directory that the mount knows above the file. */
-static const struct inode *top_of(const struct inode *n)
-{
-    const struct inode *dir = inode_parent(n);
-    while (dir && inode_parent(dir) && !inode_is_top(inode_parent(dir)))
-        dir = inode_parent(dir);
-    return dir;
-}
-
-/* True if the program's lock on `locked` may guard the mapping of `h`. */
-static bool may_guard(const struct inode *locked, struct handle *h)
-{
-    const struct inode *top = locked ? top_of(locked) : NULL;
-    return (top && inode_below(h->node, top)) || refresh_opener_uses_locks(h);
-}
-
-/* A mapping keeps its lock if the kernel has requested a page since the hand-over began, because it is still in use. */
-void map_locks_end_hand_over(struct mount *m, const struct inode *locked)
-{
-    for (struct handle *h = m->shared->mapped; h; h = h->mapped_next) {
-        const struct map_lock *l = h->node->mapping ? &h->node->mapping->lock : NULL;
-        if (l && !l->got_page && l->state != MAP_LOCK_WAIVED && is_decided(NULL, h->node) && may_guard(locked, h))
-            give_up(m, h->node, MAP_LOCK_FREE);
-    }
 }

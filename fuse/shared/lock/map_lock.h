@@ -22,12 +22,5 @@
 void map_lock_await(struct handle *h, struct call *c, call_then *then);
 bool map_lock_is_refused(const struct inode *n);
 void map_lock_note_change(struct handle *h); /* The file is being written, by write(2) or by a write-back. */
-/* Releases the mount's lock, or ends the wait for it, because a program makes its own lock call on the file. Does
- * nothing for a file without a mapping. */
-void map_lock_give_up(struct mount *m, struct inode *n);
-
-/* Releases the locks of the mappings that a program's lock on `locked` may guard. Call it during the hand-over of that
- * lock, after the kernel has dropped the pages of all mappings. */
-void map_locks_end_hand_over(struct mount *m, const struct inode *locked); /* `locked` is NULL if it is not known. */
 
 #endif

@@ -4,7 +4,7 @@
 #include "fuse/shared/lock/driver.h"
 #include "fuse/shared/lock/file.h"
 #include "fuse/shared/lock/flush.h"
-#include "fuse/shared/lock/map_lock.h"
+#include "fuse/shared/lock/map_unlock.h"
 #include "fuse/shared/lock/refresh.h"
 #include "fuse/shared/lock/report.h"
 #include "fuse/shared/lock/sqlite.h"

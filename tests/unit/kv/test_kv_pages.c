@@ -344,6 +344,17 @@ static void view_end(struct world *w, struct view *v)
     v->kind = UNUSED;
 }
 
+/* True if the patch has only added bytes (P155). As after an append, the file itself then serves the view's version,
+ * and a read does not end at the old size. */
+static bool has_only_grown(struct rig *r, const char *key, const struct view *v)
+{
+    this_version(r, key);
+    if (!kv_attr_continues(&r->reply.attr, v->get.version))
+        return false;
+    assert_true(bytes_eq(read_cold(r, v->get, 0, v->file.size), bytes_of(v->file.bytes, v->file.size)));
+    return true;
+}
+
 /* Skips a value that is stored inline, whose old versions are not kept. A pin needs an old version, hence the write. */
 static void step_view(struct world *w, unsigned i)
 {
@@ -357,6 +368,8 @@ static void step_view(struct world *w, unsigned i)
         assert_int_equal(take(w->rig, v->get.fs_snapshot = ++w->last_snapshot), RGKV_OK);
     }
     step_patch(w->rig, keys[i], &w->files[i]);
+    if (v->kind != SNAPSHOT && has_only_grown(w->rig, keys[i], v))
+        v->kind = UNUSED;
     if (v->kind == PINNED)
         pin(w->rig, v->get);
 }
