@@ -68,8 +68,9 @@ void client_free(struct client *c)
 {
     if (!c)
         return;
-    routes_free(c); /* clears its timers, so the requests' are still there */
+    /* Clearing a timer touches other timers, so no timer's owner may be freed before the last one is cleared. */
     holds_free(c);
+    routes_free(c);
     placement_free(c);
     requests_free(c);
     timers_release(&c->timers);
