@@ -93,7 +93,7 @@
     X(LOCAL_FILES, "0.16.0", "shared directories that read from their own machine; holes that are not sent")           \
     X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")                   \
     X(FIELDS, "0.17.0", "the protocol that the next release needs")                                                    \
-    X(HOLDS, "0.17.0", "values that appear in one piece; new contents that are safe from limits and full disks")        \
+    X(HOLDS, "0.17.0", "values that appear in one piece; new contents that are safe from limits and full disks")       \
     X(FOLLOWERS, "0.17.0", "open files that show the changes of other mounts; fencing without a gap")
 
 enum format {

@@ -113,9 +113,14 @@ def a_reader_stays_in_its_version(a, b):
         old = open(f"{a}/{name}", "rb", 0)
         equal(old.read(10), b"o" * 10)
         put(f"{b}/{name}", b"n" * (size + 1))
-        new = open(f"{a}/{name}", "rb", 0)
+        def reads_new():  # An open by this process would move `old` to the new value.
+            with open(f"{a}/{name}", "rb", 0) as new:
+                yield
+                assert new.readall() == b"n" * (size + 1)
+        other = Process(reads_new)
         upgrade()
-        assert old.readall() == b"o" * (size - 10) and new.readall() == b"n" * (size + 1)
+        assert old.readall() == b"o" * (size - 10)
+        other.step()
 
 
 @case

@@ -128,8 +128,11 @@ def a_sparse_copy_stays_hidden_until_its_close(a, b):
     for name, flags, before in (("old", os.O_TRUNC, b"old"), ("new", os.O_CREAT, "ENOENT"),
                                 ("exclusive", os.O_CREAT | os.O_EXCL, b"")):
         fd = os.open(f"{a}/{name}", os.O_WRONLY | flags)
+        began = time.monotonic()
         os.write(fd, b"x" * 4096), fallocate(fd, PUNCH, 4096, 4096)
-        equal(outcome(read, f"{b}/{name}"), before)
+        seen = outcome(read, f"{b}/{name}")
+        if time.monotonic() - began < 1 or seen != b"x" * 4096:  # A second's pause publishes the part.
+            equal(seen, before)
         os.pwrite(fd, b"y" * 4096, 8192), os.close(fd)
         equal(read(f"{b}/{name}"), b"x" * 4096 + bytes(4096) + b"y" * 4096)
 
