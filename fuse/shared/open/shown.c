@@ -42,14 +42,19 @@ static long program_of(struct handle *h)
 }
 
 /* Moves the handle to the new value `a`. Without the bytes of a small value, or while this mount is still storing the
- * value, the next read fetches the newest version instead. */
-static void move(struct handle *h, const struct kv_attr *a, struct bytes head)
+ * value, the next read fetches the newest version instead. With `keeps_pages`, future pages stay in the old value. */
+static void move(struct handle *h, const struct kv_attr *a, struct bytes head, bool keeps_pages)
 {
     struct read_version *v = &h->version;
     if (uses_pages(h) || being_read(h)->version > a->version)
         return;
     v->paged = false;
-    version_renew(h);
+    if (keeps_pages && !handle_may_write(h)) {
+        version_save(h);
+        pin_drop(&v->pin);
+    } else {
+        version_renew(h);
+    }
     if (handle_may_write(h) || h->node->has_hold || lacks_bytes(a, head))
         return;
     if (version_has_foreign_pages(h))
@@ -66,7 +71,7 @@ void shown_by_open(struct handle *h, const struct kv_attr *a, struct bytes head)
         return;
     for (struct handle *old = h->node->handles; old; old = old->node_next)
         if (!old->released && shows_old(old, a) && program_of(old) == program)
-            move(old, a, head);
+            move(old, a, head, true); /* The program may have a mapping that has requested no page yet. */
 }
 
 /* ---- fstat ---- */
@@ -172,7 +177,7 @@ bool shown_needs_bytes(const struct call *c, const struct kv_attr *a)
 static void follow(struct handle *h, const struct kv_attr *a, struct bytes head)
 {
     if (shows_old(h, a)) {
-        move(h, a, head);
+        move(h, a, head, false);
     } else if (!lacks_bytes(a, head)) {
         pin_continue(&h->version.pin, a, 0, head);
         held_update(h);
@@ -237,8 +242,11 @@ uint64_t shown_kernel_size(const struct mount *m, const struct inode *n, uint64_
 {
     const struct handle *old = NULL;
     bool keeps_versions = has_old_readers(m, n, &n->last) && !version_is_live(n, id);
-    for (const struct handle *h = keeps_versions ? n->handles : NULL; h; h = h->node_next)
-        if (is_open(h, id) && !handle_may_write(h) && shows_old(h, &n->last) && !(old && old->version.paged))
+    for (const struct handle *h = keeps_versions ? n->handles : NULL; h; h = h->node_next) {
+        const struct pin *p = version_of_pages(&h->version);
+        bool is_old = !handle_may_write(h) && p->set && pin_replaced(p, &n->lineage, &n->last);
+        if (is_open(h, id) && is_old && !(old && old->version.paged))
             old = h;
-    return old ? being_read(old)->size : n->last.size;
+    }
+    return old ? version_of_pages(&old->version)->size : n->last.size;
 }

@@ -32,13 +32,13 @@ class File:
     def grew(self, index):
         return self.values[index].data.startswith(self.values[index - 1].data)
 
-    def same_version(self, index, mount):
-        """The values that a reader of value `index` may show. It may see growth. It must see its own mount's changes in place,
-        unless the file got a new version since."""
+    def same_version(self, index):
+        """The values that a reader of value `index` may show. It must see growth and changes in place, unless the file
+        was replaced since. A replacement that only adds bytes cannot be told from growth."""
         first = last = index
         while last < self.newest():
             value = self.values[last + 1]
-            if value.in_place and value.mount == mount:
+            if value.in_place:
                 first = last + 1
             elif not self.grew(last + 1):
                 break
@@ -118,7 +118,7 @@ def contents_after(file, fd):
     now = file.values[-1].data
     if fd.truncated is None:
         return {written(now)}
-    if all(file.grew(i) for i in range(fd.truncated + 1, len(file.values))):
+    if all(file.grew(i) or file.values[i].in_place for i in range(fd.truncated + 1, len(file.values))):
         appended = now[len(file.values[fd.truncated].data):]  # "Data that others append meanwhile stays."
         return {written(appended), written("") + appended}
     # "The last one to finish wins", but a bare truncation may count from the time of its open.
@@ -222,7 +222,7 @@ def do_read(state, call, amount):
         fd = sent.open[call.process]
         file = sent.files[fd.file]
         newest = file.newest()
-        indexes = file.same_version(fd.index, fd.mount)
+        indexes = file.same_version(fd.index)
         replaced_here = [i for i in range(fd.index + 1, newest + 1) if file.values[i].mount == fd.mount and not file.values[i].in_place]
         if fd.mode == "update" and replaced_here:
             indexes = range(replaced_here[-1], newest + 1)
@@ -252,7 +252,7 @@ def do_unlock(state: State, call: Call) -> list[tuple[str, State]]:
 def shown_without_read(state: State, fd: Descriptor) -> range:
     """The values that a mapping or a size may be of. The pages of a file with O_RDWR have no version of their own."""
     file = state.files[fd.file]
-    same = file.same_version(fd.index, fd.mount)
+    same = file.same_version(fd.index)
     return same if fd.has_read and fd.mode == "read" else range(same[0], file.newest() + 1)
 
 
