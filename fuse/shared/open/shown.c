@@ -244,7 +244,8 @@ uint64_t shown_kernel_size(const struct mount *m, const struct inode *n, uint64_
     bool keeps_versions = has_old_readers(m, n, &n->last) && !version_is_live(n, id);
     for (const struct handle *h = keeps_versions ? n->handles : NULL; h; h = h->node_next) {
         const struct pin *p = version_of_pages(&h->version);
-        bool is_old = !handle_may_write(h) && p->set && pin_replaced(p, &n->lineage, &n->last);
+        bool moves_on = handle_may_write(h) || h->version.pin.end_seen; /* Its SEEK_END may get this size. */
+        bool is_old = !moves_on && p->set && pin_replaced(p, &n->lineage, &n->last);
         if (is_open(h, id) && is_old && !(old && old->version.paged))
             old = h;
     }
