@@ -23,7 +23,7 @@ void view_want(struct client *c)
 void view_poll_again(struct client *c)
 {
     c->poll->hold_us = CLIENT_POLL_HOLD_US;
-    c->poll->refusals = c->poll->silences = c->poll->hops = 0;
+    c->poll->refusals = c->poll->silences = c->poll->times_ignored = c->poll->hops = 0;
     request_move(c, c->poll, REQUEST_WAITING, NULL);
     request_wake_at(c, c->poll, MAX(c->now_us, c->polled_us + CLIENT_POLL_GAP_US));
 }

@@ -213,6 +213,26 @@ static void one_request_asks_each_second_while_nobody_answers(void **state)
     fake_free(f);
 }
 
+/* The last copy before the end of the outage is lost, and the node then answers other requests. */
+static void an_outage_leaves_no_long_pause_behind(void **state)
+{
+    struct fake *f = fake_connected();
+    fake_know_shard(f, 0);
+    fake_append(f, 0, "x", 0);
+    fake_to(f, f->now + 12 * FAKE_SECOND);
+    const unsigned before = fake_count(f, KV_APPEND);
+    while (fake_count(f, KV_APPEND) == before)
+        fake_to(f, f->now + FAKE_SECOND / 100);
+    struct fake_sent other = *fake_last(f);
+    other.m.id += 1000 << 16;
+    for (unsigned i = 0; i < 15; i++) {
+        fake_reply(f, &other, RGKV_OK, NULL);
+        fake_to(f, f->now + FAKE_SECOND / 10);
+    }
+    assert_int_equal(fake_count(f, KV_APPEND), before + 2);
+    fake_free(f);
+}
+
 static void copies_grow_rarer_while_the_leader_answers_only_others(void **state)
 {
     struct fake *f = fake_connected();
@@ -952,6 +972,7 @@ int main(void)
         cmocka_unit_test(a_renewal_is_repeated_on_a_busy_link_and_its_reply_proves_no_loss),
         cmocka_unit_test(a_slow_leader_that_answers_others_is_asked_again),
         cmocka_unit_test(one_request_asks_each_second_while_nobody_answers),
+        cmocka_unit_test(an_outage_leaves_no_long_pause_behind),
         cmocka_unit_test(copies_grow_rarer_while_the_leader_answers_only_others),
         cmocka_unit_test(a_link_that_goes_down_sends_one_request_to_look_for_the_leader_and_then_the_rest_in_order),
         cmocka_unit_test(a_link_that_does_not_come_up_is_passed_over_and_waited_for),
