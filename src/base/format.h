@@ -94,7 +94,8 @@
     X(HISTORIES, "0.17.0", "recoveries that never share an identity; restores and their rehearsals")                   \
     X(FIELDS, "0.17.0", "the protocol that the next release needs")                                                    \
     X(HOLDS, "0.17.0", "values that appear in one piece; new contents that are safe from limits and full disks")       \
-    X(FOLLOWERS, "0.17.0", "open files that show the changes of other mounts; fencing without a gap")
+    X(FOLLOWERS, "0.17.0", "open files that show the changes of other mounts; fencing without a gap")                  \
+    X(KEYS, "0.17.0", "the commands get, del, export and import; small files that are read in batches")
 
 enum format {
     FORMAT_NONE, /* not known yet */
