@@ -5,41 +5,34 @@
 #include "fuse/shared/open/siblings.h"
 #include "fuse/virtual/txn/commit.h"
 #include "fuse/virtual/txn/request.h"
+#include "kv/lock/fence.h"
+
+#define CONFIRMATION_US 1000000u
 
 static struct txn_nodes *nodes_of(struct call *call) { return &((struct txn_commit *)call)->nodes; }
 static struct txn_path *current(struct call *call) { return &nodes_of(call)->paths[nodes_of(call)->next]; }
 
-/* ---- which paths matter ---- */
-
-static bool has_buffered_writes(const struct call *call)
+/* Returns the node that this mount has seen at `path` below `n`, or NULL. `n` may be NULL. */
+static struct inode *known_node(struct mount *m, struct inode *n, struct bytes path)
 {
-    for (const struct handle *h = call->m->shared->dirty; h; h = h->dirty.next)
-        if (handle_unsynced(h->node, call))
-            return true;
-    return false;
+    char text[KEY_COMPONENT_BYTES_MAX + 1];
+    for (struct bytes name; n && (name = bytes_take_word(&path, "/")).len;) {
+        memcpy(text, name.data, name.len);
+        text[name.len] = '\0';
+        n = inode_child(&m->inodes, n, text);
+    }
+    return n;
 }
 
-static bool has_locks(const struct call *call)
+/* Returns the store's key for a path below the mount's root. Empty: the path has no valid key. */
+static struct bytes key_for(const struct call *call, struct bytes path, struct buf *room)
 {
-    struct kv_request q = {.op = KV_PUT};
-    return locker_fence(call->m->locker, call->stamp, 0, &q) || q.fence.len;
+    struct key top;
+    struct bytes key = tree_key(call->node, &top) ? BYTES_EMPTY : txn_key_in(key_bytes_of(&top), path, room);
+    return key.len && !kv_key_check(key) ? key : BYTES_EMPTY;
 }
 
-static bool has_open_files(void)
-{
-    enum fh_kind kind;
-    for (uint64_t fh = 0; (fh = fh_next(fh, &kind));)
-        if (kind == FH_FILE)
-            return true;
-    return false;
-}
-
-static bool matters(const struct call *call, const struct txn_path *p)
-{
-    return has_buffered_writes(call) || has_locks(call) || (p->loses_file && has_open_files());
-}
-
-/* ---- lookups ---- */
+/* ---- a lookup for each path ---- */
 
 static void find_next(struct call *call);
 
@@ -52,12 +45,9 @@ static void take_node(struct call *call, struct inode *n)
 
 static void ask(struct call *call, struct bytes path, call_done *done)
 {
-    struct key top;
     struct buf room = {0};
-    struct kv_request q = {.op = KV_STAT};
-    if (!tree_key(call->node, &top))
-        q.key = txn_key_in(key_bytes_of(&top), path, &room);
-    if (q.key.len && !kv_key_check(q.key))
+    struct kv_request q = {.op = KV_STAT, .key = key_for(call, path, &room)};
+    if (q.key.len)
         call_ask(call, &q, done);
     else
         take_node(call, NULL); /* The transaction will fail, and name the line. */
@@ -78,14 +68,10 @@ static struct inode *node_in(struct call *call, const struct client_effect *e)
     return e->err ? NULL : inode_of_file(&call->m->inodes, e->reply->attr.ino);
 }
 
-static void take_child(struct call *call, const struct inode *dir)
+static void take_child(struct call *call, struct inode *dir)
 {
-    char name[KEY_COMPONENT_BYTES_MAX + 1];
     struct bytes path = current(call)->path, parent = key_parent(path);
-    struct bytes last = bytes_from(path, parent.len ? parent.len + 1 : 0);
-    memcpy(name, last.data, last.len);
-    name[last.len] = '\0';
-    take_node(call, dir ? inode_child(&call->m->inodes, dir, name) : NULL);
+    take_node(call, known_node(call->m, dir, bytes_from(path, parent.len ? parent.len + 1 : 0)));
 }
 
 static void parent_replied(struct call *call, const struct client_effect *e)
@@ -111,13 +97,110 @@ static void file_replied(struct call *call, const struct client_effect *e)
 static void find_next(struct call *call)
 {
     struct txn_nodes *nodes = nodes_of(call);
-    while (nodes->next < nodes->n && !matters(call, current(call)))
-        nodes->next++;
     if (nodes->next < nodes->n)
         ask(call, current(call)->path, file_replied);
     else
         nodes->then(call, RGKV_OK, "");
 }
+
+/* ---- a lookup for each busy file ---- */
+
+static bool has_lock(const struct call *call, const struct inode *n)
+{
+    struct kv_request q = {.op = KV_PUT};
+    struct fence f;
+    if (!n->locks.used)
+        return false;
+    return locker_fence(call->m->locker, call->stamp, n->ino, &q) || !fence_parse(q.fence, &f) || f.file_token;
+}
+
+static void collect_busy_files(struct call *call)
+{
+    struct txn_nodes *nodes = nodes_of(call);
+    enum fh_kind kind;
+    for (uint64_t fh = 0; (fh = fh_next(fh, &kind));) {
+        const struct handle *h = kind == FH_FILE ? fh_object(fh) : NULL;
+        struct inode *n = h && h == h->node->handles && !inode_removed_here(h->node) ? h->node : NULL;
+        if (!n || !(handle_unsynced(n, call) || has_lock(call, n)))
+            continue;
+        ARRAY_RESERVE_ONE(nodes->busy, nodes->n_busy, nodes->busy_cap);
+        nodes->busy[nodes->n_busy++] = inode_ref(n);
+    }
+}
+
+static void take_known_nodes(struct call *call)
+{
+    struct txn_nodes *nodes = nodes_of(call);
+    ARRAY_FOR_EACH(struct txn_path, p, nodes->paths, nodes->n) {
+        struct inode *n = known_node(call->m, call->node, p->path);
+        p->node = n ? inode_ref(n) : NULL;
+    }
+    nodes->then(call, RGKV_OK, "");
+}
+
+/* Returns the path of a node below the mount's root, which borrows from `room`. Empty: no known name leads to it. */
+static struct bytes known_path(const struct call *call, const struct inode *n, struct key *room)
+{
+    size_t prefix_len = strlen(inode_name(call->node));
+    if (!inode_below(n, call->node) || tree_path(n, room))
+        return BYTES_EMPTY;
+    struct bytes path = bytes_from(key_bytes_of(room), prefix_len + (prefix_len > 0));
+    return known_node(call->m, call->node, path) == n ? path : BYTES_EMPTY;
+}
+
+static void confirm_next(struct call *call);
+
+static void confirmation_replied(struct call *call, const struct client_effect *e)
+{
+    struct txn_nodes *nodes = nodes_of(call);
+    const struct kv_attr *a = e->err ? NULL : &e->reply->attr;
+    if (e->err == RGKV_CANCELLED)
+        nodes->then(call, e->err, e->why);
+    else if (a && a->ino == nodes->expected_ino && (a->type == KV_DIR || a->links <= 1))
+        confirm_next(call);
+    else
+        find_next(call);
+}
+
+/* Asks the store whether the known path of `n` is its only one. False: it cannot be asked. The file may be in a group
+ * that the transaction does not need, so the wait is short. */
+static bool ask_confirmation(struct call *call, const struct inode *n)
+{
+    const struct client *engine = net_client_engine(call->m->client);
+    struct key path_room;
+    struct buf room = {0};
+    struct bytes path = known_path(call, n, &path_room);
+    struct kv_request q = {.op = KV_STAT, .key = path.len ? key_for(call, path, &room) : BYTES_EMPTY};
+    bool can_ask =
+        q.key.len && client_view(engine) && !locker_group_is_down(call->m->locker, client_key_shard(engine, q.key));
+    uint64_t patience_us = call->patience_us;
+    nodes_of(call)->expected_ino = n->ino;
+    call->patience_us = mount_now_us(call->m) - call->since_us + CONFIRMATION_US;
+    if (can_ask)
+        call_ask(call, &q, confirmation_replied);
+    call->patience_us = patience_us;
+    buf_release(&room);
+    return can_ask;
+}
+
+/* Confirms the paths of the remaining busy files. A file whose creation is still buffered moves only with its
+ * directory. */
+static void confirm_next(struct call *call)
+{
+    struct txn_nodes *nodes = nodes_of(call);
+    while (nodes->n_confirmed < nodes->n_busy) {
+        const struct inode *n = nodes->busy[nodes->n_confirmed++];
+        n = n->ino || inode_name_is_stale(n) ? n : inode_parent(n);
+        if (n == call->node)
+            continue;
+        if (!n || !ask_confirmation(call, n))
+            find_next(call);
+        return;
+    }
+    take_known_nodes(call);
+}
+
+/* ---- the search ---- */
 
 static void add_path(struct txn_nodes *nodes, struct bytes path, bool loses_file)
 {
@@ -134,13 +217,20 @@ void txn_nodes_find(struct txn_commit *c, call_then *then)
             add_path(&c->nodes, l.key2, true);
     }
     c->nodes.then = then;
-    find_next((struct call *)c);
+    collect_busy_files((struct call *)c);
+    if (c->nodes.n_busy <= c->nodes.n)
+        confirm_next((struct call *)c);
+    else
+        find_next((struct call *)c);
 }
 
 void txn_nodes_release(struct txn_nodes *nodes, struct mount *m)
 {
     for (unsigned i = 0; i < nodes->n; i++)
         inode_unref(&m->inodes, nodes->paths[i].node);
+    for (unsigned i = 0; i < nodes->n_busy; i++)
+        inode_unref(&m->inodes, nodes->busy[i]);
     mem_free(nodes->paths);
+    mem_free((void *)nodes->busy);
     *nodes = (struct txn_nodes){0};
 }

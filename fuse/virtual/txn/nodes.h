@@ -1,6 +1,10 @@
 /* Finds this mount's nodes for the paths of a transaction. The kernel looks up no path for it, so the names that the
- * mount knows may be out of date: another mount may have renamed or linked an open file. The store is therefore asked,
- * but only while the mount has a file that the transaction must take care of. */
+ * mount knows may be out of date: another mount may have renamed or linked an open file.
+ *
+ * That matters only for a *busy* file, which has buffered writes or a lock. The mount therefore confirms that each busy
+ * file has exactly the path that it knows, mostly from its cache, and then uses the known names. Otherwise, or if there
+ * are fewer paths than busy files, it looks up each path. If the transaction removes any other open file under an
+ * unknown name, the file is kept as if another mount had removed it (shared/open/held.h). */
 #ifndef RGKV_FUSE_TXN_NODES_H
 #define RGKV_FUSE_TXN_NODES_H
 
@@ -16,12 +20,15 @@ struct txn_path {
 struct txn_nodes {
     struct txn_path *paths; /* In the order of the lines. A rename has two. */
     unsigned n, cap, next;
+    struct inode **busy; /* References. */
+    unsigned n_busy, busy_cap, n_confirmed;
+    uint64_t expected_ino; /* For the confirmation in flight. */
     call_then *then;
 };
 
 struct txn_commit;
-/* Fills `c->nodes`. A path gets its node at least if the file has buffered writes or a lock, or is open and loses its
- * name. `then` may be called at once; its error says why the store did not answer. */
+/* Fills `c->nodes`. The path of a busy file gets its node; other paths may get an outdated node, or none. `then` may be
+ * called at once; its error says why the store did not answer. */
 void txn_nodes_find(struct txn_commit *c, call_then *then);
 void txn_nodes_release(struct txn_nodes *nodes, struct mount *m); /* `nodes` can then be used again. */
 

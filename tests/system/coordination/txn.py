@@ -367,3 +367,22 @@ def this_mount_keeps_open_files_that_lose_their_name(a, b):
     equal([os.pread(fd, 99, 0) for fd in files], [b"Xone", b"Xeplaced", b"Xinked"])
     for fd in files: os.close(fd)
     equal({name: read(f"{b}/{name}") for name in os.listdir(b)}, {"replaced": b"new", "other": b"Xinked"})
+
+
+@case
+def the_cost_of_a_transaction_does_not_grow_with_its_lines_beside_open_files(a, b):
+    d, names = os.path.basename(a), range(200)
+    def trips(): return int(read(f"{top_a}/.ctrl/mount/stats").split(b"round_trips ")[1].split()[0])
+    def cost(line):
+        before = trips()
+        equal(txn(*(line.format(f"{d}/{i}") for i in names)), "ok")
+        return trips() - before
+    def costs(): return [cost(line) for line in ("put {} = v", "mv {0} {0}.old", "rm {}.old")]
+    put(f"{a}/read"), put(f"{a}/locked"), os.open(f"{a}/read", os.O_RDONLY)
+    equal(costs(), [1, 1, 1])
+    cost("put {} = v")
+    victim = os.open(f"{a}/7", os.O_RDONLY)
+    equal((cost("rm {}"), os.pread(victim, 9, 0)), (2, b"v"))
+    fcntl.flock(os.open(f"{a}/locked", os.O_RDWR), fcntl.LOCK_EX)
+    os.write(os.open(f"{a}/written", os.O_WRONLY | os.O_CREAT), b"x" * 65536)
+    assert max(got := costs()) <= 6, got
