@@ -109,7 +109,9 @@ static enum rgkv_err parse_option(const char *name, const char *value, struct sp
             return RGKV_OK;
         buf_printf(why, "%s=", name);
         quote_name(why, bytes_str(value ? value : ""));
-        return FAILURE(why, RGKV_INVALID, ": write %s", known_options[i].expected);
+        bool is_size = value && known_options[i].parse == parse_size;
+        return FAILURE(why, RGKV_INVALID, ": write %s%s", known_options[i].expected,
+                       is_size ? size_hint(bytes_str(value)) : "");
     }
     buf_printf(why, "a volume has no option ");
     quote_name(why, bytes_str(name));

@@ -66,7 +66,7 @@ const char *access_exchange(struct access_list *l, const uint8_t invite[ED25519_
 {
     struct access_line *line = access_by_key(l, invite);
     if (!line || !line->once)
-        return "the invite was used already: " NEW_INVITE;
+        return "the invite was used already: " ACCESS_REUSABLE_ADVICE;
     if (line->until_s < now_s)
         return "the invite is over an hour old: " NEW_INVITE;
     line->once = false;
@@ -179,13 +179,28 @@ static enum rgkv_err unquote(struct bytes typed, struct buf *out, struct buf *wh
     return RGKV_OK;
 }
 
+/* Parses what follows the path of an invite: nothing, or max= and a size, which may have a space before its unit. */
+static enum rgkv_err read_invite_end(struct bytes text, struct access_line *l, struct buf *why)
+{
+    struct bytes max = next_word(&text), unit = next_word(&text);
+    if (!max.len)
+        return RGKV_OK;
+    if (!bytes_starts(max, bytes_str("max=")) || next_word(&text).len)
+        return refuse(why, "the end is not understood: write NAME read|write|admin [PATH] [max=10G] [reusable]");
+    if (unit.len)
+        max.len = (size_t)(unit.data + unit.len - max.data);
+    if (!read_max(max, &l->max_bytes))
+        return FAILURE(why, RGKV_INVALID, "max= takes a size above 0, such as 10G%s",
+                       size_hint(bytes_from(max, strlen("max="))));
+    return RGKV_OK;
+}
+
 static enum rgkv_err parse_invite(struct bytes text, struct access_line *ret_l, struct buf *why)
 {
     struct access_line l = {0};
     enum rgkv_err err = read_name_right_path(&text, &l, why);
-    struct bytes max = next_word(&text);
-    if (!err && ((max.len && !read_max(max, &l.max_bytes)) || next_word(&text).len))
-        err = refuse(why, "the end is not understood: write NAME read|write|admin [PATH] [max=10G]");
+    if (!err)
+        err = read_invite_end(text, &l, why);
     if (!err && !quote_is_safe(bytes_str(l.path)))
         err = refuse(why, "the path has a control character, an invisible one, or bytes that are not UTF-8");
     if (!err && is_token_name(l.name))

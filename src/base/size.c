@@ -71,6 +71,13 @@ enum rgkv_err size_parse(struct bytes text, uint64_t *ret_bytes)
     return RGKV_OK;
 }
 
+/* A comma is not accepted, because 1,024M is 1 GiB in some countries and about 1 MiB in others. */
+const char *size_hint(struct bytes text)
+{
+    bool has_comma = take_digits(&text).len && take_char(&text, ',') && take_digits(&text).len;
+    return has_comma ? "; a size has no comma, so write 1.5G or 1500M" : "";
+}
+
 void size_print(struct buf *out, uint64_t bytes)
 {
     if (bytes < 1024) {

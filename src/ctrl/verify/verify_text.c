@@ -15,7 +15,8 @@ static enum rgkv_err parse_rate(struct bytes word, uint64_t *ret_rate, struct bu
     if (word.len > 2 && bytes_eq(bytes_from(word, word.len - 2), bytes_str("/s")))
         word.len -= 2;
     if (size_parse(word, ret_rate) || *ret_rate < RATE_MIN)
-        return FAILURE(why, RGKV_INVALID, "the rate is in bytes per second, and at least 64K: write it like 20M");
+        return FAILURE(why, RGKV_INVALID, "the rate is in bytes per second, and at least 64K: write it like 20M%s",
+                       size_hint(word));
     return RGKV_OK;
 }
 

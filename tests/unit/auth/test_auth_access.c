@@ -469,11 +469,13 @@ static void a_size_limit_needs_a_key_that_writes_in_one_directory(void **state)
     } good[] = {{"a write d max=10G", 10ull << 30},
                 {"a write d max=512k\n", 512 << 10},
                 {"a write d max=7", 7},
+                {"a write d max=10 GiB\n", 10ull << 30},
+                {"a write d max=1.5\t G", 3ull << 29},
                 {"a write d max=2TiB", 2ull << 40}};
-    static const char *const wrong[] = {"a write max=10G",  "a read d max=10G",   "a admin max=1G",
-                                        "a write d max=",   "a write d max=0",    "a write d max=1X",
-                                        "a write d max=-1", "a write d max=1G 2", "a write d max=99999999T",
-                                        "a write d min=1"};
+    static const char *const wrong[] = {"a write max=10G",  "a read d max=10G",    "a admin max=1G",
+                                        "a write d max=",   "a write d max=0",     "a write d max=1X",
+                                        "a write d max=-1", "a write d max=1G 2",  "a write d max=99999999T",
+                                        "a write d min=1",  "a write d max=1 000", "a write d max=1 G B"};
     struct access_line l;
     struct buf why = {0};
     for (unsigned i = 0; i < ARRAY_LEN(good); i++)
@@ -482,6 +484,8 @@ static void a_size_limit_needs_a_key_that_writes_in_one_directory(void **state)
         assert_int_equal(access_parse_invite(bytes_str(wrong[i]), &l, &why), RGKV_INVALID);
         assert_true(why.len > 0);
     }
+    assert_int_equal(access_parse_invite(bytes_str("a write d max=1,5G"), &l, &why), RGKV_INVALID);
+    assert_non_null(strstr(buf_string(&why), "no comma"));
     buf_release(&why);
 }
 
