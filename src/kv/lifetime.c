@@ -7,9 +7,19 @@ enum { OWNER_NONE, OWNER_IDLE, OWNER_WITH_FILES };
 
 bool lifetime_is_owner_xattr(struct bytes name) { return bytes_eq(name, bytes_str(LIFETIME_OWNER_XATTR)); }
 
+bool lifetime_is_remaining_xattr(struct bytes name) { return bytes_eq(name, bytes_str(LIFETIME_REMAINING_XATTR)); }
+
+static bool is_ttl_xattr(struct bytes name) { return bytes_eq(name, bytes_str(LIFETIME_TTL_XATTR)); }
+
 bool lifetime_is_xattr(struct bytes name)
 {
-    return bytes_eq(name, bytes_str(LIFETIME_TTL_XATTR)) || lifetime_is_owner_xattr(name);
+    return is_ttl_xattr(name) || lifetime_is_owner_xattr(name) || lifetime_is_remaining_xattr(name);
+}
+
+bool lifetime_is_renewal(struct bytes name, struct bytes value)
+{
+    const struct bytes with_nul = bytes_of(LIFETIME_RENEW_VALUE, sizeof LIFETIME_RENEW_VALUE); /* A caller follows. */
+    return is_ttl_xattr(name) && (bytes_eq(value, bytes_str(LIFETIME_RENEW_VALUE)) || bytes_starts(value, with_nul));
 }
 
 bool lifetime_ttl_parse(struct bytes value, uint32_t *ret_s)
@@ -32,7 +42,9 @@ bool lifetime_value_normalize(struct bytes name, struct buf *value)
     uint32_t seconds;
     if (lifetime_is_owner_xattr(name))
         return bytes_eq(buf_bytes(value), bytes_str(LIFETIME_OWNER_VALUE));
-    if (duration_parse_s(buf_bytes(value), BARE_SECONDS, &seconds, NULL))
+    if (lifetime_is_renewal(name, buf_bytes(value)))
+        return true;
+    if (!is_ttl_xattr(name) || duration_parse_s(buf_bytes(value), BARE_SECONDS, &seconds, NULL))
         return false;
     buf_clear(value);
     buf_printf(value, "%u", seconds);

@@ -3,6 +3,9 @@
  *     user.rgkv.ttl      seconds. The file is removed so long after its last change, by logged time
  *     user.rgkv.owner    `mount`. The file is *ephemeral*: it is removed when the sender's *owner session* ends
  *
+ * Since FORMAT_KEYS, the value `renew` restarts a TTL without changing the file, and user.rgkv.remaining shows the
+ * seconds that are left. A group with an older format refuses that value as INVALID, and lacks that attribute.
+ *
  * They are no part of the file's xattr row, so they are never listed, and copies lack them. Since FORMAT_HISTORIES a
  * snapshot has LIFETIME_KEPT_XATTR in their place, by which backups and rollbacks let the restored file expire too.
  * In a KV_XATTR_SET the value may be followed by a NUL and a struct txn_caller, for whom the shard checks modes.
@@ -19,6 +22,8 @@
 #define OWNER_RENEW_US 1000000u /* Between two renewals of an owner session. */
 #define LIFETIME_TTL_XATTR "user.rgkv.ttl"
 #define LIFETIME_OWNER_XATTR "user.rgkv.owner"
+#define LIFETIME_REMAINING_XATTR "user.rgkv.remaining"
+#define LIFETIME_RENEW_VALUE "renew"
 /* The TTL that a copy of the file should get. Only a KV_XATTR_LIST with KV_LIFETIMES lists it. */
 #define LIFETIME_KEPT_XATTR "trusted.rgkv.ttl"
 #define LIFETIME_KEPT_OWNED_S 10u     /* The longest such TTL of an ephemeral file, whose copy has no mount. */
@@ -29,12 +34,14 @@
 #define LIFETIME_GRACE_US 500000u
 #define SHARD_LIFETIMES_MAX 1048576u /* Files with a lifetime in one shard. A further one is FULL. */
 
-bool lifetime_is_xattr(struct bytes name);
+bool lifetime_is_xattr(struct bytes name); /* Any of the three in user.rgkv. */
+bool lifetime_is_remaining_xattr(struct bytes name);
+bool lifetime_is_renewal(struct bytes name, struct bytes value);
 static inline bool lifetime_is_kept_xattr(struct bytes name) { return bytes_eq(name, bytes_str(LIFETIME_KEPT_XATTR)); }
 bool lifetime_is_owner_xattr(struct bytes name);
 /* Accepts a whole number from 1 to LIFETIME_TTL_S_MAX in decimal digits. Groups apply it, so it never changes. */
 MUST_USE bool lifetime_ttl_parse(struct bytes value, uint32_t *ret_s);
-/* Turns a user's value for either attribute, such as 30min, into the one for the group. False: it is invalid. */
+/* Turns a user's value for an attribute, such as 30min, into the one for the group. False: it is invalid. */
 MUST_USE bool lifetime_value_normalize(struct bytes name, struct buf *value);
 
 /* The reply to KV_OWNER_RENEW has one of these for each shard that the group serves, in ascending order. */

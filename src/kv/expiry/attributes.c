@@ -1,13 +1,21 @@
-/* The two extended attributes that stand for a lifetime. An xattr row may have these names from before FORMAT_WATCHES;
+/* The extended attributes that stand for a lifetime. An xattr row may have these names from before their format;
  * there they mean nothing. */
 #include <inttypes.h>
 
 #include "kv/expiry/lifetimes.h"
 #include "kv/expiry/state.h"
 
+static bool is_about_remaining(const struct op *o) { return lifetime_is_remaining_xattr(o->q->xattr_name); }
+
 bool op_is_about_lifetime(const struct op *o)
 {
-    return o->k->format >= FORMAT_WATCHES && o->q->op != KV_XATTR_LIST && lifetime_is_xattr(o->q->xattr_name);
+    return o->q->op != KV_XATTR_LIST && lifetime_is_xattr(o->q->xattr_name) &&
+           o->k->format >= (is_about_remaining(o) ? FORMAT_KEYS : FORMAT_WATCHES);
+}
+
+static bool is_renewal(const struct op *o)
+{
+    return o->k->format >= FORMAT_KEYS && o->q->op == KV_XATTR_SET && lifetime_is_renewal(o->q->xattr_name, o->q->data);
 }
 
 static bool is_about_owner(const struct op *o) { return lifetime_is_owner_xattr(o->q->xattr_name); }
@@ -46,7 +54,9 @@ static enum rgkv_err set_check(const struct op *o, const struct meta *m)
 enum rgkv_err lifetime_xattr_check(const struct op *o, const struct meta *m)
 {
     bool has = has_attribute(o, m);
-    if (o->q->op == KV_XATTR_REMOVE)
+    if (is_about_remaining(o))
+        return RGKV_NOT_PERMITTED;
+    if (o->q->op == KV_XATTR_REMOVE || is_renewal(o))
         return has ? RGKV_OK : RGKV_NO_DATA;
     if (o->q->flags & (has ? KV_CREATE_ONLY : KV_MUST_EXIST))
         return has ? RGKV_EXISTS : RGKV_NO_DATA;
@@ -64,7 +74,7 @@ static void lifetime_change(struct op *o, struct lifetime *life)
         life->ttl_s = 0;
 }
 
-void lifetime_xattr_execute(struct op *o, struct meta *m)
+static void attribute_store(struct op *o, struct meta *m)
 {
     struct lifetime life = lifetime_of(o->k, o->q->shard, m->attr.ino);
     lifetime_change(o, &life);
@@ -74,8 +84,16 @@ void lifetime_xattr_execute(struct op *o, struct meta *m)
     m->attr.version = o->revision;
     op_store(o, o->at.key, m); /* First, because it may copy the old lifetime for a snapshot. */
     lifetime_store(o->k, o->q->shard, m->attr.ino, life);
+}
+
+bool lifetime_xattr_execute(struct op *o, struct meta *m)
+{
+    bool changes = !is_renewal(o);
+    if (changes)
+        attribute_store(o, m);
     lifetime_renew(o->k, o->q->shard, m->attr.ino);
     o->attr = m->attr;
+    return changes;
 }
 
 enum rgkv_err lifetime_xattr_read(const struct op *o, const struct meta *m, struct buf *out)
@@ -84,6 +102,8 @@ enum rgkv_err lifetime_xattr_read(const struct op *o, const struct meta *m, stru
         return RGKV_NO_DATA;
     if (is_about_owner(o))
         buf_printf(out, LIFETIME_OWNER_VALUE);
+    else if (is_about_remaining(o))
+        buf_printf(out, "%" PRIu64, lifetime_remaining_s(o->k, o->q->shard, m->attr.ino));
     else
         buf_printf(out, "%" PRIu32, lifetime_of(o->k, o->q->shard, m->attr.ino).ttl_s);
     return RGKV_OK;

@@ -192,6 +192,13 @@ uint32_t lifetime_kept_s(const struct kv *k, uint32_t shard, uint64_t ino)
     return life.owner && (!life.ttl_s || life.ttl_s > LIFETIME_KEPT_OWNED_S) ? LIFETIME_KEPT_OWNED_S : life.ttl_s;
 }
 
+uint64_t lifetime_remaining_s(const struct kv *k, uint32_t shard, uint64_t ino)
+{
+    struct lifetime life = lifetime_of(k, shard, ino);
+    uint64_t due_us = life.ttl_s ? end_us(k, shard, &life) : 0;
+    return (due_us - MIN(due_us, now_us(k, shard) + LIFETIME_GRACE_US)) / 1000000;
+}
+
 bool lifetime_fits(const struct kv *k, uint32_t shard, uint64_t ino)
 {
     return k->lifetimes->shards[shard].n < SHARD_LIFETIMES_MAX || entry_find(k, shard, ino);

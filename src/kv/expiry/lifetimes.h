@@ -23,6 +23,8 @@ bool lifetime_row_valid(struct bytes key, struct bytes value);
 
 struct lifetime lifetime_of(const struct kv *k, uint32_t shard, uint64_t ino);
 uint32_t lifetime_kept_s(const struct kv *k, uint32_t shard, uint64_t ino); /* LIFETIME_KEPT_XATTR. 0: none. */
+/* The whole seconds until the file's TTL has passed. 0: less than a second, or the file is due, or it has no TTL. */
+uint64_t lifetime_remaining_s(const struct kv *k, uint32_t shard, uint64_t ino);
 bool lifetime_fits(const struct kv *k, uint32_t shard, uint64_t ino); /* Within SHARD_LIFETIMES_MAX. */
 bool lifetime_is_over(const struct kv *k, uint32_t shard, uint64_t ino);
 void lifetime_store(struct kv *k, uint32_t shard, uint64_t ino, struct lifetime life);
@@ -50,7 +52,8 @@ bool op_is_about_lifetime(const struct op *o); /* For an operation on an extende
 /* For KV_XATTR_SET and KV_XATTR_REMOVE of the file `m`. The check changes nothing. Its errors: INVALID, a bad value;
  * IS_DIR; NOT_PERMITTED, a symlink, or the top of `within`; FULL; EXISTS and NO_DATA, as for other attributes. */
 enum rgkv_err lifetime_xattr_check(const struct op *o, const struct meta *m);
-void lifetime_xattr_execute(struct op *o, struct meta *m); /* After op_find_file and that check. */
+/* Follows op_find_file and that check. False: the request is a renewal, so the file itself has not changed. */
+bool lifetime_xattr_execute(struct op *o, struct meta *m);
 enum rgkv_err lifetime_xattr_read(const struct op *o, const struct meta *m, struct buf *out);
 
 /* ---- carry.c: a rename to another shard takes the lifetime along, at the end of its last piece ---- */

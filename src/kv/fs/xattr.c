@@ -136,8 +136,8 @@ static enum rgkv_err lifetime_xattr(struct op *o, struct meta *m)
     enum rgkv_err err = o->phase == OP_EXECUTE ? RGKV_OK : lifetime_check(o, m);
     if (err)
         return err;
-    lifetime_xattr_execute(o, m);
-    watch_note(o, WATCH_ATTR, o->at.key, &m->attr);
+    if (lifetime_xattr_execute(o, m))
+        watch_note(o, WATCH_ATTR, o->at.key, &m->attr);
     return RGKV_OK;
 }
 

@@ -1,6 +1,7 @@
 #include "node/request/space.h"
 
 #include "base/records_dir.h"
+#include "kv/lifetime.h"
 #include "kv/space_refusal.h"
 #include "kv/txn/steps.h"
 #include "kv/usage/margin.h"
@@ -24,6 +25,8 @@ static bool may_grow(const struct kv_request *q)
     if (q->op == KV_TXN_STEP) /* Only a PREPARE has lines, so a full disk never stops a FINISH. */
         return txn_step_parse(q->data, &step) && txn_grows(step.txn);
     if (q->op == KV_UPLOAD_WRITE && !q->n_ranges && !(q->flags & KV_TRUNCATE)) /* It only renews the upload. */
+        return false;
+    if (q->op == KV_XATTR_SET && lifetime_is_renewal(q->xattr_name, q->data))
         return false;
     return kv_op_info(q->op)->disk && (q->op != KV_RENAME_TARGET || q->n_ranges) && !only_empties(q);
 }

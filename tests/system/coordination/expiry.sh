@@ -44,6 +44,14 @@ check "it is not listed" prints_nothing getfattr -d -m - "$b/dir/f"
 check_same "another mount reads it" "$(value ttl "$b/dir/f") $(value owner "$b/svc/alive")" "3600 mount"
 echo y >"$b/dir/f"
 check_same "overwriting keeps it" "$(value ttl "$a/dir/f")" 3600
+etag=$(value etag "$a/dir/f")
+check "it is renewed" ttl renew "$b/dir/f"
+check_same "which changes neither the file nor the TTL" "$(value etag "$a/dir/f") $(value ttl "$a/dir/f")" "$etag 3600"
+check "the remaining time can be read" grep -qxE '3600|3[3-5][0-9][0-9]' <(value remaining "$a/dir/f")
+check_errno EINVAL "but not set" setfattr -n user.rgkv.remaining -v 5 "$a/dir/f"
+check_errno EPERM "or removed" setfattr -x user.rgkv.remaining "$a/dir/f"
+check_errno ENODATA "a file without a TTL cannot be renewed" \
+    python3 -c "import os; os.setxattr('$a/svc/alive', 'user.rgkv.ttl', b'renew')"
 cp -a "$a/dir/f" "$a/dir/copy"
 check_fails "a copy has none" value ttl "$a/dir/copy"
 check "it is removed" setfattr -x user.rgkv.ttl "$a/dir/f"
@@ -103,6 +111,7 @@ touch_once() {
 }
 must wait_until 30 touch_once
 check "a file goes when nobody touches it any more" goes "$a/dir/touched"
+check_errno ENOENT "and cannot be renewed then" ttl renew "$b/dir/touched"
 check "and not before its TTL has passed since the last touch" has_passed 2000 "$touched_ms"
 
 # ---- silent mounts ----

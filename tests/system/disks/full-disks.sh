@@ -58,6 +58,8 @@ done
 for cut in $cuts; do # The credential ends above its quota.
     for name in open fd path; do head -c 400K /dev/urandom >"$m/${cut#*:}/$name"; done
 done
+ttl() { python3 -c 'import os, sys; os.setxattr(sys.argv[1], "user.rgkv.ttl", sys.argv[2].encode())' "$@"; }
+must ttl "$m/d/1" 3600
 dictate_free 30 "$work"/node[123]
 refused() { ! timeout 10 bash -c "echo more >'$m/more'" 2>"$work/why" && grep -q "No space left" "$work/why"; }
 # Each member checks its disk once a second. Until then it may become the leader and take a write.
@@ -68,6 +70,7 @@ check "with ENOSPC" refused
 mount_start hard hard || exit 1
 m=$work/hard check "and without retries" refused
 check_same "reads go on" "$(timeout 5 cat "$m/d/7")" 7
+check "a TTL is renewed" ttl "$m/d/1" renew
 check "deletions work" timeout 10 rm -r "$m/d"
 by_path() { python3 -c 'import os, sys; os.truncate(sys.argv[2], int(sys.argv[1]))' "$@"; }
 sizes() { (cd "$m/$1" && stat -c %s open fd path | xargs); }

@@ -72,6 +72,57 @@ static void a_file_goes_when_its_ttl_has_passed_since_its_last_change(void **sta
     rig_free(r);
 }
 
+static void assert_remaining(struct rig *r, const char *seconds)
+{
+    assert_int_equal(rig_read(r, attribute(KV_XATTR_GET, "d/f", LIFETIME_REMAINING_XATTR)), RGKV_OK);
+    assert_true(bytes_eq(r->last.reply.data, bytes_str(seconds)));
+}
+
+static void a_renewal_restarts_the_ttl_without_a_change_and_fails_after_the_expiry(void **state)
+{
+    struct rig *r = rig_with(TTL, "30");
+    uint64_t version = version_of(r, "d/f");
+    assert_remaining(r, "30");
+    pass(r, 20 * SECOND + SECOND / 2);
+    assert_int_equal(put(r, "d/tick", ""), RGKV_OK);
+    assert_remaining(r, "9");
+    assert_int_equal(set(r, "d/f", TTL, "renew"), RGKV_OK);
+    rig_reopen(r);
+    assert_remaining(r, "30");
+    assert_int_equal(version_of(r, "d/f"), version);
+    pass(r, 30 * SECOND + LIFETIME_GRACE_US - 1);
+    assert_int_equal(put(r, "d/tick", ""), RGKV_OK);
+    assert_remaining(r, "0");
+    pass(r, SECOND);
+    assert_int_equal(set(r, "d/f", TTL, "renew"), RGKV_NOT_FOUND);
+    rig_free(r);
+}
+
+static void only_a_ttl_can_be_renewed_and_the_remaining_time_is_read_only(void **state)
+{
+    struct rig *r = rig_with(OWNER, "mount");
+    assert_int_equal(set(r, "d/f", TTL, "renew"), RGKV_NO_DATA);
+    assert_int_equal(set(r, "d/f", OWNER, "renew"), RGKV_INVALID);
+    assert_int_equal(rig_read(r, attribute(KV_XATTR_GET, "d/f", LIFETIME_REMAINING_XATTR)), RGKV_NO_DATA);
+    assert_int_equal(set(r, "d/f", TTL, "30"), RGKV_OK);
+    assert_int_equal(set(r, "d/f", LIFETIME_REMAINING_XATTR, "5"), RGKV_NOT_PERMITTED);
+    assert_int_equal(rig_do(r, attribute(KV_XATTR_REMOVE, "d/f", LIFETIME_REMAINING_XATTR)), RGKV_NOT_PERMITTED);
+    assert_remaining(r, "30");
+    rig_free(r);
+}
+
+static void a_group_with_an_older_format_refuses_a_renewal(void **state)
+{
+    struct rig *r = rig_new_first(1);
+    assert_int_equal(rig_apply(r, &(struct kv_command){.kind = KV_FORMAT, .epoch = FORMAT_KEYS - 1}), RGKV_OK);
+    rig_serve_all(r);
+    assert_int_equal(put(r, "f", "x"), RGKV_OK);
+    assert_int_equal(set(r, "f", TTL, "30"), RGKV_OK);
+    assert_int_equal(set(r, "f", TTL, "renew"), RGKV_INVALID);
+    assert_int_equal(rig_read(r, attribute(KV_XATTR_GET, "f", LIFETIME_REMAINING_XATTR)), RGKV_NO_DATA);
+    rig_free(r);
+}
+
 static void a_change_overtakes_a_proposed_removal(void **state)
 {
     struct rig *r = rig_with(TTL, "1");
@@ -288,6 +339,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_file_goes_when_its_ttl_has_passed_since_its_last_change),
+        cmocka_unit_test(a_renewal_restarts_the_ttl_without_a_change_and_fails_after_the_expiry),
+        cmocka_unit_test(only_a_ttl_can_be_renewed_and_the_remaining_time_is_read_only),
+        cmocka_unit_test(a_group_with_an_older_format_refuses_a_renewal),
         cmocka_unit_test(a_change_overtakes_a_proposed_removal),
         cmocka_unit_test(a_file_that_replaces_another_does_not_inherit_its_lifetime),
         cmocka_unit_test(all_names_of_a_file_go_together),
