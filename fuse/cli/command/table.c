@@ -10,6 +10,7 @@
 #include "fuse/cli/command/outcome.h"
 #include "fuse/cli/command/status.h"
 #include "fuse/cli/guard/lock_command.h"
+#include "fuse/cli/guard/register_command.h"
 #include "fuse/cli/command/unmount.h"
 #include "fuse/cli/command/unmounted.h"
 #include "fuse/cli/volume/command.h"
@@ -346,7 +347,9 @@ const struct command commands[] = {
                    "  -w, --wait, --timeout SECONDS   wait at most so long; 0.5 is allowed\n"
                    "  -s, --shared                    take a shared lock\n"
                    "  -x, --exclusive                 take an exclusive lock (default)\n"
-                   "  -E, --conflict-exit-code N      the exit status if -n or -w fails (default 1)\n\n"
+                   "  -E, --conflict-exit-code N      the exit status if -n or -w fails (default 1)\n"
+                   "  --every PERIOD                  do nothing if COMMAND has succeeded in this period, such as\n"
+                   "                                  1d, or is running; the defaults become -n and -E 0\n\n"
                    "Exit status: that of COMMAND; 1 the lock is taken; 64 wrong usage; 69 COMMAND cannot be run;\n"
                    "75 COMMAND was ended because the lock was lost or not confirmed; 78 the lock would not hold\n"
                    "across machines; 65, 66, 71 or 73 FILE cannot be opened or locked. See rgkv-locks(7).\n",
@@ -354,6 +357,21 @@ const struct command commands[] = {
         .usage_status = EX_USAGE,
         .own_operands = true,
         .run = lock_command_run,
+    },
+    {
+        .name = "register",
+        .operands = "[--ttl TIME] FILE VALUE -- COMMAND...",
+        .summary = "keep a value in a file for as long as a command runs",
+        .details = "It creates FILE, and removes it when COMMAND has ended. It ends COMMAND and its children if FILE\n"
+                   "is removed or replaced, or cannot be renewed. See rgkv-expiry(7).\n\n"
+                   "  --ttl TIME   FILE expires so long after this machine has failed; at least 10s, the default\n\n"
+                   "  rgkvfs register /mnt/kv/web/$HOSTNAME 10.0.0.5:8080 -- /usr/local/bin/web\n\n"
+                   "Exit status: that of COMMAND; 64 wrong usage; 69 COMMAND cannot be run; 73 FILE cannot be\n"
+                   "created; 75 COMMAND was ended because the registration was lost or not confirmed.\n",
+        .syntax = ARG_TTL | ARG_HELP | SYNTAX_OPTIONS_FIRST,
+        .usage_status = EX_USAGE,
+        .own_operands = true,
+        .run = register_command_run,
     },
     {
         .name = "txn",
@@ -367,11 +385,12 @@ const struct command commands[] = {
     },
     {
         .name = "watch",
-        .operands = "[--json] [--ready] [--list | --after REVISION] PATH",
+        .operands = "[--json] [--ready] [--wait] [--list | --after REVISION] PATH",
         .summary = "print a line for each change at or below a path, from any mount",
         .details = "A line has the operation, the revision and the path. See rgkv-watch(7).\n\n"
                    "  --json             print each line as an object\n"
                    "  --ready            print the line ready when the watch has begun\n"
+                   "  --wait             wait for PATH if it does not exist yet, or is removed\n"
                    "  --list             print the line exists for each current path, and then ready\n"
                    "  --after REVISION   resume after that revision\n\n"
                    "  rgkvfs watch /mnt/kv/jobs\n",

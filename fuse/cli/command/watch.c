@@ -1,32 +1,49 @@
-/* rgkvfs watch: prints the lines of a file below .ctrl/watch. */
+/* rgkvfs watch: prints the lines of files below .ctrl/watch.
+ *
+ * The command has a watch for each symbolic link in its path, and one for the end of that route (watch_route.h). A line
+ * that may have changed the route is printed only when the watches of the new route have begun. A program that reads
+ * the path after each line therefore misses no change. */
 #include <fcntl.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/quote.h"
-#include "fuse/cli/frame/find_mount.h"
-#include "fuse/cli/command/watch_list.h"
 #include "fuse/cli/command/table.h"
+#include "fuse/cli/command/watch_list.h"
+#include "fuse/cli/command/watch_route.h"
+#include "fuse/cli/frame/find_mount.h"
 #include "fuse/cli/frame/patience.h"
 #include "fuse/cli/frame/reply.h"
 #include "fuse/virtual/watch/line.h"
 
 #define READ_BYTES 65536u
+#define LINE_BYTES 8192u /* A read of this size returns at most one line. */
+#define RETRY_US 200000u
+
+struct stream {
+    int fd;           /* -1: the stop is not in a mount. */
+    struct buf input; /* The lines that were read and not printed. The last may be incomplete. */
+};
 
 struct watch_command {
     const char *path;  /* As it was typed. */
     const char *after; /* A revision, or "". */
-    bool json, list, ready;
+    bool json, list, ready, waits;
 
-    char *real;       /* The path without symbolic links. Owned. */
-    size_t mount_len; /* The mount point is so many of its bytes. */
-    int fd;
-    struct stat st;          /* Of `real`. */
-    struct listing *listing; /* NULL without --list. */
-    struct buf input;        /* The beginning of a line. */
+    struct route *route;
+    struct stream streams[ROUTE_STOPS_MAX]; /* One for each stop of the route. */
+    uint64_t revision;                      /* Of the last line from the route's end, or of the start of that watch. */
+    struct listing *listing;                /* NULL without --list, or while the path is missing. */
+    bool has_ended;
+};
+
+struct line {
+    struct bytes text; /* Without the newline. */
+    struct bytes word, paths;
+    uint64_t revision;
 };
 
 static int complain(const char *path, const char *sentence, int code)
@@ -64,87 +81,26 @@ static int fail(const struct watch_command *w, int number)
     return complain(w->path, strerror(number), COMMAND_REFUSED);
 }
 
-/* ---- arguments ---- */
-
 static int refuse(const char *sentence)
 {
     (void)fprintf(stderr, "rgkvfs: %s; see rgkvfs watch --help\n", sentence);
     return COMMAND_WRONG;
 }
 
-/* The mount point is the topmost directory of the path that is on the same device. */
-static size_t mount_len_of(char *real, dev_t device)
-{
-    size_t len = strlen(real);
-    for (char *slash; (slash = memrchr(real, '/', len)) && slash > real; len = (size_t)(slash - real)) {
-        struct stat st;
-        *slash = '\0';
-        bool same = !stat(real, &st) && st.st_dev == device;
-        *slash = '/';
-        if (!same)
-            break;
-    }
-    return len;
-}
-
-/* From the mount's root. */
-static const char *within_mount(const struct watch_command *w)
-{
-    return w->real + w->mount_len + (w->real[w->mount_len] == '/');
-}
-
-/* Returns a descriptor, or -1 and errno. */
-static int open_after(const struct watch_command *w, const char *watched, const char *after)
-{
-    struct buf path = {0};
-    buf_printf(&path, "%.*s/.ctrl/watch/%s@%s", (int)w->mount_len, w->real, watched, after);
-    int fd = open(buf_string(&path), O_RDONLY | O_CLOEXEC), number = errno;
-    buf_release(&path);
-    errno = number;
-    return fd;
-}
-
-/* These two return 0 or an errno. Only the start of a watch has a time limit. */
-static int find_path(struct watch_command *w, struct stat *ret_typed)
-{
-    struct patience p;
-    patience_begin(&p, PATIENCE_READS);
-    w->real = realpath(w->path, NULL);
-    int number = !w->real || stat(w->real, &w->st) || stat(w->path, ret_typed) ? errno : 0;
-    if (!number)
-        w->mount_len = mount_len_of(w->real, w->st.st_dev);
-    return patience_end(&p, number || !p.expired ? number : EINTR); /* A failed stat() has cut `mount_len` short. */
-}
-
-static int open_first(struct watch_command *w)
-{
-    struct patience p;
-    patience_begin(&p, PATIENCE_READS);
-    w->fd = open_after(w, within_mount(w), w->after);
-    return patience_end(&p, w->fd < 0 ? errno : 0);
-}
-
-/* Returns an exit code. */
-static int open_watch(struct watch_command *w)
-{
-    struct stat typed = {0};
-    struct buf path = {0}, why = {0};
-    if (find_path(w, &typed))
-        return fail(w, errno);
-    if (S_ISDIR(w->st.st_mode) && w->st.st_ino != typed.st_ino) /* The kernel still has its old path. */
-        return complain(w->path, "the working directory was renamed: change to it again", COMMAND_REFUSED);
-    buf_printf(&path, "%.*s", (int)w->mount_len, w->real);
-    int code = COMMAND_OK;
-    if (command_mount_check(buf_string(&path), &why) || !reply_begin(buf_string(&path), &why))
-        code = complain(w->path, buf_string(&why), COMMAND_WRONG);
-    if (!code && open_first(w))
-        code = fail(w, errno);
-    buf_release(&path);
-    buf_release(&why);
-    return code;
-}
-
 /* ---- lines ---- */
+
+/* Takes the first line of `rest`, which has a newline. */
+static struct line take_line(struct bytes *rest)
+{
+    struct line l = {.text = bytes_take_word(rest, "\n")};
+    *rest = bytes_from(*rest, rest->len && rest->data[0] == '\n');
+    l.paths = l.text;
+    l.word = bytes_take_word(&l.paths, " ");
+    l.revision = strtoull((const char *)bytes_take_word(&l.paths, " ").data, NULL, 10);
+    return l;
+}
+
+static bool has_line(struct bytes text) { return text.len && memchr(text.data, '\n', text.len); }
 
 /* `line` has no newline. */
 static void print_line(void *arg, struct bytes line)
@@ -159,76 +115,295 @@ static void print_line(void *arg, struct bytes line)
     buf_release(&text);
 }
 
-static int open_now(void *arg, const char *path) { return open_after(arg, path, ""); }
-
-static int list(struct watch_command *w, uint64_t revision)
+/* Prints a line of the command's own. */
+static void print_event(struct watch_command *w, const char *word, uint64_t revision, const char *path)
 {
-    w->listing = listing_new(bytes_of(w->real, w->mount_len), within_mount(w), &w->st,
-                             &(struct listing_hooks){print_line, open_now, w});
-    return listing_begin(w->listing, revision);
+    struct buf line = {0};
+    watch_line_print(word, revision, bytes_str(path), NULL, &line);
+    print_line(w, bytes_of(line.data, line.len - 1));
+    buf_release(&line);
 }
 
-/* The watch runs already, so no change falls between the listing and the lines that follow. Returns 0 or an errno. */
-static int announce(struct watch_command *w, const char *revision_text)
+/* ---- the watches. Functions that return an int return 0 or an errno. ---- */
+
+/* Returns a descriptor, or -1 and errno. */
+static int open_watch(const char *mount, const char *inner, const char *after)
 {
-    uint64_t revision = strtoull(revision_text, NULL, 10);
-    int number = w->list ? list(w, revision) : 0;
-    struct buf line = {0};
-    watch_line_print(WATCH_LINE_READY, revision, bytes_str(within_mount(w)), NULL, &line);
-    if (w->ready && !number)
-        print_line(w, bytes_of(line.data, line.len - 1));
-    buf_release(&line);
+    struct buf path = {0};
+    buf_printf(&path, "%s/.ctrl/watch/%s@%s", mount, inner, after);
+    int fd = open(buf_string(&path), O_RDONLY | O_CLOEXEC), number = errno;
+    buf_release(&path);
+    errno = number;
+    return fd;
+}
+
+/* ENODATA: the watch has ended. */
+static int read_stream(struct stream *s, size_t size)
+{
+    uint8_t block[READ_BYTES];
+    ssize_t n = read(s->fd, block, size);
+    if (n <= 0)
+        return n ? errno : ENODATA;
+    buf_put(&s->input, bytes_of(block, (size_t)n));
+    return 0;
+}
+
+/* Opens the watch of a stop, and finds the revision at which it begins. */
+static int open_stream(struct stream *s, const struct mount_path *place, const char *after, uint64_t *ret_revision)
+{
+    int number = (s->fd = open_watch(place->mount, place->inner, after)) < 0 ? errno : 0;
+    while (!number && !*after && !has_line(buf_bytes(&s->input)))
+        number = read_stream(s, LINE_BYTES);
+    struct bytes ready = buf_bytes(&s->input);
+    if (!number)
+        *ret_revision = *after ? strtoull(after, NULL, 10) : take_line(&ready).revision;
+    buf_clear(&s->input);
     return number;
 }
 
-/* Prints the whole lines of the input. Returns 0 or an errno. */
-static int print_input(struct watch_command *w)
+static void close_streams(struct watch_command *w)
 {
-    static const char ready[] = WATCH_LINE_READY " ";
-    struct bytes rest = buf_bytes(&w->input);
+    ARRAY_FOR_EACH(struct stream, s, w->streams, ROUTE_STOPS_MAX) {
+        if (s->fd >= 0)
+            close(s->fd);
+        s->fd = -1;
+        buf_release(&s->input);
+    }
+    listing_free(w->listing);
+    w->listing = NULL;
+}
+
+/* The end of the route comes last, so w->revision is its revision. */
+static int open_streams(struct watch_command *w, const char *after)
+{
     int number = 0;
-    while (!number && memchr(rest.data, '\n', rest.len)) {
-        struct bytes line = bytes_take_word(&rest, "\n");
-        rest = bytes_from(rest, rest.len && rest.data[0] == '\n');
-        if (bytes_starts(line, bytes_str(ready))) {
-            number = announce(w, (const char *)line.data + strlen(ready));
+    close_streams(w);
+    for (unsigned i = 0; i < w->route->n_stops && !number; i++)
+        if (w->route->stops[i].has_watch)
+            number = open_stream(&w->streams[i], &w->route->stops[i].place,
+                                 route_shares_shard(w->route, i) ? after : "", &w->revision);
+    return number;
+}
+
+/* Watches w->route, and any newer route, until the route is still the same after its watches have begun. */
+static int watch_route(struct watch_command *w, const char *after)
+{
+    for (;;) {
+        struct route *now;
+        int number = open_streams(w, after);
+        bool missing = number == ENOENT || number == ENOTDIR || number == ESTALE;
+        if ((number && !missing) || (number = route_find(w->route->path, &now)))
+            return number;
+        bool is_same = route_equals(w->route, now) && (!missing || route_end_equals(w->route, now));
+        route_free(is_same ? now : w->route);
+        if (is_same)
+            return missing ? ENOENT : 0;
+        w->route = now;
+    }
+}
+
+static int open_now(void *arg, const char *path)
+{
+    const struct watch_command *w = arg;
+    return open_watch(route_end(w->route)->place.mount, path, "");
+}
+
+/* The watch runs already, so no change falls between the listing and the lines that follow. */
+static int list(struct watch_command *w)
+{
+    const struct stop *end = route_end(w->route);
+    if (w->route->missing || !end->has_watch)
+        return 0;
+    w->listing = listing_new(bytes_str(end->place.mount), end->place.inner, &end->st,
+                             &(struct listing_hooks){print_line, open_now, w});
+    int number = listing_begin(w->listing, w->revision);
+    if (!w->list) {
+        listing_free(w->listing);
+        w->listing = NULL;
+    }
+    return number;
+}
+
+/* ---- a change of the route ---- */
+
+static bool is_temporary(int number)
+{
+    return number == EHOSTDOWN || number == ETIMEDOUT || number == EINTR || number == ENOENT;
+}
+
+/* Moves the watches if the route has changed, or in any case with `must`. It waits out an outage. While the path stays
+ * missing the old watch is kept, so that no line is lost between two watches. */
+static int reroute(struct watch_command *w, bool must, bool *ret_moved)
+{
+    for (*ret_moved = false;; usleep(RETRY_US)) {
+        struct route *now;
+        int number = route_find(w->route->path, &now);
+        if (!number && !must && !*ret_moved && route_equals(w->route, now)) {
+            route_free(now);
+            return 0;
+        }
+        if (!number) {
+            route_free(w->route);
+            w->route = now;
+            *ret_moved = true;
+            number = watch_route(w, "");
+        }
+        if (!is_temporary(number))
+            return number;
+    }
+}
+
+/* Reports what a new route leads to. `announces`: the path was missing, and no line has named it. */
+static int show_new_end(struct watch_command *w, bool was_missing, bool announces)
+{
+    const struct stop *end = route_end(w->route);
+    bool is_dir = S_ISDIR(end->st.st_mode);
+    if (w->route->missing || !end->has_watch)
+        return 0;
+    if (was_missing && announces)
+        print_event(w, watch_op_word(is_dir ? WATCH_MKDIR : WATCH_CREATE), w->revision, end->place.inner);
+    return w->list || (was_missing && is_dir) ? list(w) : 0;
+}
+
+/* Handles a line of a link's watch. It gets a revision at which the watch of the route's end can resume. */
+static int link_changed(struct watch_command *w, unsigned stop, struct line l, bool *ret_moved)
+{
+    struct buf line = {0}, paths = {0}; /* Copies, because the stream may be closed. */
+    bool was_missing = w->route->missing, is_comparable = route_shares_shard(w->route, stop);
+    buf_put(&line, l.word);
+    buf_put(&paths, l.paths);
+    int number = reroute(w, false, ret_moved);
+    buf_printf(&line, " %" PRIu64, is_comparable && !*ret_moved ? l.revision : w->revision);
+    buf_put(&line, buf_bytes(&paths));
+    print_line(w, buf_bytes(&line));
+    buf_release(&line);
+    buf_release(&paths);
+    return number || !*ret_moved ? number : show_new_end(w, was_missing, false);
+}
+
+/* Handles a line of the directory in which a missing path is awaited. Only lines about that path are printed. */
+static int ancestor_changed(struct watch_command *w, struct line l, bool *ret_moved)
+{
+    struct buf text = {0};
+    enum route_relation relation = route_relation_of(w->route, l.paths);
+    bool is_shown = relation == RELATION_AWAITED;
+    if (relation == RELATION_NONE)
+        return 0;
+    buf_put(&text, l.text); /* The stream may be closed. */
+    bool is_gone = relation == RELATION_WATCHED && !bytes_eq(l.word, bytes_str(watch_op_word(WATCH_ATTR)));
+    int number = reroute(w, is_gone, ret_moved);
+    w->has_ended = is_gone && !w->waits && w->route->missing;
+    if (is_shown)
+        print_line(w, buf_bytes(&text));
+    buf_release(&text);
+    return number || !*ret_moved ? number : show_new_end(w, true, !is_shown);
+}
+
+/* Handles the end of a watch, whose directory was removed or renamed. The command goes on if it waits for the path, or
+ * if a link leads elsewhere by now. */
+static int stream_ended(struct watch_command *w)
+{
+    bool moved;
+    w->has_ended = !w->waits && w->route->n_stops == 1;
+    if (w->has_ended)
+        return 0;
+    int number = reroute(w, true, &moved);
+    w->has_ended = !w->waits && w->route->missing;
+    return number ? number : show_new_end(w, true, true);
+}
+
+/* Reads from the watch of a stop, and handles the whole lines. */
+static int serve(struct watch_command *w, unsigned stop)
+{
+    struct stream *s = &w->streams[stop];
+    bool moved = false;
+    int number = read_stream(s, READ_BYTES);
+    if (number)
+        return number == ENODATA ? stream_ended(w) : number == EINTR ? 0 : number;
+    struct bytes rest = buf_bytes(&s->input);
+    while (!number && !moved && has_line(rest)) {
+        struct line l = take_line(&rest);
+        if (stop + 1 < w->route->n_stops) {
+            number = link_changed(w, stop, l, &moved);
+        } else if (w->route->missing) {
+            number = ancestor_changed(w, l, &moved);
         } else {
-            print_line(w, line);
-            number = w->listing ? listing_follow(w->listing, line) : 0;
+            w->revision = l.revision;
+            print_line(w, l.text);
+            number = w->listing ? listing_follow(w->listing, l.text) : 0;
         }
     }
-    memmove(w->input.data, rest.data, rest.len);
-    w->input.len = rest.len;
+    if (!moved) {
+        memmove(s->input.data, rest.data, rest.len);
+        s->input.len = rest.len;
+    }
     return number;
 }
 
-/* `rgkvfs watch DIR | head -n 1` ends without a second change. */
-static bool output_is_closed(const struct watch_command *w)
+/* Waits for the watches, and serves the first that has lines: a link goes before its old target. The command ends when
+ * its output is closed, so `rgkvfs watch DIR | head -n 1` needs no second change. */
+static int serve_next(struct watch_command *w)
 {
-    struct pollfd fds[] = {{.fd = w->fd, .events = POLLIN}, {.fd = STDOUT_FILENO}};
-    return poll(fds, ARRAY_LEN(fds), -1) > 0 && fds[1].revents;
+    struct pollfd fds[ROUTE_STOPS_MAX + 1];
+    unsigned n = w->route->n_stops, stop = 0;
+    for (unsigned i = 0; i < n; i++)
+        fds[i] = (struct pollfd){.fd = w->streams[i].fd, .events = POLLIN};
+    fds[n] = (struct pollfd){.fd = STDOUT_FILENO};
+    if (poll(fds, n + 1, -1) < 0)
+        return errno == EINTR ? 0 : errno;
+    w->has_ended = fds[n].revents;
+    while (stop < n && !fds[stop].revents)
+        stop++;
+    return w->has_ended ? 0 : serve(w, stop);
 }
+
+/* ---- the command. These functions return an exit code. ---- */
 
 static int follow(struct watch_command *w)
 {
-    uint8_t block[READ_BYTES];
-    int number = *w->after ? announce(w, w->after) : 0;
-    while (!number) {
+    int number = w->list ? list(w) : 0;
+    if (w->ready && !number)
+        print_event(w, WATCH_LINE_READY, w->revision, route_shown_path(w->route));
+    while (!number && !w->has_ended) {
         if (w->listing)
             listing_settle(w->listing);
         if (fflush(stdout))
             return complain("standard output", strerror(errno), COMMAND_REFUSED);
-        ssize_t n = output_is_closed(w) ? 0 : read(w->fd, block, sizeof block);
-        if (n == 0)
-            return COMMAND_OK;
-        if (n < 0) {
-            number = errno == EINTR ? 0 : errno;
-            continue;
-        }
-        buf_put(&w->input, bytes_of(block, (size_t)n));
-        number = print_input(w);
+        number = serve_next(w);
     }
-    return fail(w, number);
+    return number ? fail(w, number) : COMMAND_OK;
+}
+
+/* Refuses a route that cannot be watched. */
+static int check_route(const struct watch_command *w)
+{
+    const struct stop *first = route_first_watched(w->route);
+    const char *mount = (first ? first : route_end(w->route))->place.mount;
+    struct buf why = {0};
+    int code = COMMAND_OK;
+    if (w->route->is_outdated)
+        return complain(w->path, "the working directory was renamed: change to it again", COMMAND_REFUSED);
+    if (w->route->missing && !w->waits && (*w->after || !first || !w->route->is_link))
+        return w->route->missing == ENOENT && first && !*w->after
+                   ? complain(w->path, "No such file or directory; --wait waits for it", COMMAND_REFUSED)
+                   : fail(w, w->route->missing);
+    if (command_mount_check(mount, &why) || !reply_begin(mount, &why))
+        code = complain(w->path, buf_string(&why), COMMAND_WRONG);
+    buf_release(&why);
+    return code;
+}
+
+/* Only the start of a watch has a time limit. */
+static int begin(struct watch_command *w)
+{
+    struct patience p;
+    patience_begin(&p, PATIENCE_READS);
+    int number = patience_end(&p, route_find(w->path, &w->route)), code = number ? fail(w, number) : check_route(w);
+    if (code)
+        return code;
+    patience_begin(&p, PATIENCE_READS);
+    number = patience_end(&p, watch_route(w, w->after));
+    return number ? fail(w, number) : COMMAND_OK;
 }
 
 int command_watch(const struct invocation *in)
@@ -238,18 +413,19 @@ int command_watch(const struct invocation *in)
                               .json = in->json,
                               .list = in->given & ARG_LIST,
                               .ready = in->given & (ARG_READY | ARG_LIST),
-                              .fd = -1};
+                              .waits = in->awaits_path};
     if (in->n_words != 1)
         return refuse("watch needs one directory or file in a mount");
     if (w.list && in->after)
         return refuse("--list shows the current state, so it cannot be used with --after");
-    int code = open_watch(&w);
+    if (w.waits && in->after)
+        return refuse("only the watch of an existing path can resume, so --wait cannot be used with --after");
+    ARRAY_FOR_EACH(struct stream, s, w.streams, ROUTE_STOPS_MAX)
+        s->fd = -1;
+    int code = begin(&w);
     if (code == COMMAND_OK)
         code = follow(&w);
-    if (w.fd >= 0)
-        close(w.fd);
-    listing_free(w.listing);
-    free(w.real);
-    buf_release(&w.input);
+    close_streams(&w);
+    route_free(w.route);
     return code;
 }

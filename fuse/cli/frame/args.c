@@ -13,7 +13,7 @@
 #define TTL_S_MAX (30u * 24u * 3600u)
 #define WAIT_S_MAX 1e9
 #define OPERAND 1    /* getopt returns this for an operand. */
-#define LONG_KEY 256 /* The key of an option without a letter is this plus its bit. */
+#define LONG_KEY 256 /* The key of an option without a letter is this plus its index. */
 
 /* The names of one option have the same key, so a prefix of several of them is not ambiguous. */
 static const struct spelling {
@@ -34,6 +34,7 @@ static const struct spelling {
     {ARG_SPARE, "--spare"},
     {ARG_TTL, "--ttl", required_argument},
     {ARG_AFTER, "--after", required_argument},
+    {ARG_AFTER, "--wait"},
     {ARG_LIST, "--list"},
     {ARG_READY, "--ready"},
     {ARG_PROGRAM, "--program", required_argument},
@@ -60,13 +61,14 @@ static const struct spelling {
     {ARG_LOCK, "--exclusive", no_argument, 'x'},
     {ARG_LOCK, NULL, no_argument, 'e'},
     {ARG_LOCK, "--conflict-exit-code", required_argument, 'E'},
+    {ARG_LOCK, "--every", required_argument},
     {ARG_HELP, "--help", no_argument, 'h'},
     {ARG_ALL, "--all"},
     {ARG_MOUNT_OPTIONS, NULL, required_argument, 'o'},
     {ARG_IGNORED_O, NULL, no_argument, 'o'},
 };
 
-static int key_of(const struct spelling *s) { return s->letter ? s->letter : LONG_KEY + (int)s->bit; }
+static int key_of(const struct spelling *s) { return s->letter ? s->letter : LONG_KEY + (int)(s - spellings); }
 
 /* ---- values ---- */
 
@@ -75,6 +77,8 @@ static bool is_number(const char *text) { return *text && !text[strspn(text, "01
 static enum rgkv_err take_lock_option(char letter, const char *value, struct invocation *in, struct buf *why)
 {
     char *end;
+    in->has_wait |= letter == 'w';
+    in->has_conflict_status |= letter == 'E';
     if (letter == 'w') {
         double seconds = strtod(value, &end);
         uint64_t us;
@@ -142,8 +146,9 @@ static enum rgkv_err take_option(const struct spelling *s, const char *value, st
                            duration_hint(value));
         break;
     case ARG_AFTER:
-        in->after = value;
-        if (!is_number(value) || strlen(value) >= 20)
+        in->after = value ? value : in->after;
+        in->awaits_path |= !value;
+        if (value && (!is_number(value) || strlen(value) >= 20))
             return FAILURE(why, RGKV_INVALID, "--after needs a revision, which is the number in a line");
         break;
     case ARG_PROGRAM:
@@ -160,7 +165,8 @@ static enum rgkv_err take_option(const struct spelling *s, const char *value, st
     case ARG_RECOVER:
         return take_recover_option(s->name, value, in, why);
     case ARG_LOCK:
-        return take_lock_option(s->letter, value, in, why);
+        return s->letter ? take_lock_option(s->letter, value, in, why)
+                         : backup_parse_period(bytes_str(value), &in->period_s, why);
     case ARG_MOUNT_OPTIONS:
         buf_printf(&in->mount_options, "%s%s", in->mount_options.len ? "," : "", value);
     }

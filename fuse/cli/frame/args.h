@@ -18,13 +18,13 @@ enum {
     ARG_CLIENT = 1 << 5,
     ARG_FRESH = 1 << 6,
     ARG_TTL = 1 << 7,
-    ARG_AFTER = 1 << 8,
+    ARG_AFTER = 1 << 8, /* --after and --wait, which say where a watch begins. */
     ARG_LIST = 1 << 9,
     ARG_READY = 1 << 10,
     ARG_PROGRAM = 1 << 11,
     ARG_SAME_PATH = 1 << 12,
-    ARG_EVERY = 1 << 13, /* All options that only `backup` has. */
-    ARG_LOCK = 1 << 14,  /* All options of flock(1) that `lock` has. */
+    ARG_EVERY = 1 << 13, /* All options of `backup` but --config. */
+    ARG_LOCK = 1 << 14,  /* All options of `lock`. */
     ARG_HELP = 1 << 15,  /* The parser stops at this option. */
     ARG_ALL = 1 << 16,
     ARG_MOUNT_OPTIONS = 1 << 17,
@@ -62,6 +62,7 @@ struct invocation {
     const char *after, *program, *config, *registry;
     const char *lost, *discard, *export_dir;
     bool yes;
+    bool awaits_path; /* The --wait of `watch`. */
     uint32_t ttl_s;
     uint32_t period_s; /* 0 without --every. */
     struct {
@@ -70,6 +71,7 @@ struct invocation {
     bool shared;
     uint64_t wait_us; /* 0 with -n. */
     int conflict_status;
+    bool has_wait, has_conflict_status; /* -w and -E were given. */
     struct buf mount_options; /* All lists of -o, joined by commas. The caller releases it, also after an error. */
 };
 

@@ -41,6 +41,9 @@ void deadlines_lease(struct deadlines *d, struct lease lease, uint64_t now_us)
     } else if (lease.state == LEASE_NO_MOUNT) { /* Its lease still has to expire. */
         note_cause(d, STOP_NO_MOUNT);
         shorten(d, now_us, UINT64_MAX);
+    } else if (lease.state == LEASE_REVOKED) {
+        note_cause(d, STOP_LOST);
+        shorten(d, now_us, now_us + TERM_TO_KILL_US);
     } else if (lease.state != LEASE_UNKNOWN) {
         note_cause(d, STOP_LOST);
         shorten(d, now_us, now_us);

@@ -33,6 +33,11 @@ static struct lease parse(const char *text, uint64_t started_us)
     return (struct lease){.state = LEASE_UNKNOWN};
 }
 
+struct lease lease_of_error(int number)
+{
+    return (struct lease){.state = number == ENOTCONN || number == ECONNABORTED ? LEASE_NO_MOUNT : LEASE_UNKNOWN};
+}
+
 struct lease lease_query(int fd)
 {
     char text[64] = "";
@@ -41,7 +46,7 @@ struct lease lease_query(int fd)
         return parse(text, started_us);
     if (errno == ENODATA || errno == EOPNOTSUPP)
         return (struct lease){.state = LEASE_UNSUPPORTED};
-    return (struct lease){.state = errno == ENOTCONN || errno == ECONNABORTED ? LEASE_NO_MOUNT : LEASE_UNKNOWN};
+    return lease_of_error(errno);
 }
 
 static struct lease query_lock(const struct lease_source *source) { return lease_query(source->fd); }

@@ -14,6 +14,7 @@ enum lease_state {
     LEASE_LOCAL_OPTION, /* -o locks=local */
     LEASE_UNSUPPORTED,  /* The file is on another file system. */
     LEASE_NO_MOUNT,     /* The mount has ended. */
+    LEASE_REVOKED,      /* It is lost, but it has excluded nobody, so the command gets time to end. */
     LEASE_UNKNOWN,      /* The query failed for another reason. */
 };
 
@@ -34,6 +35,7 @@ struct lease_source {
  * SIGKILL may not end that. */
 struct lease lease_query(int fd);
 struct lease_source lease_source_of_lock(int fd);
+struct lease lease_of_error(int number); /* The result of a query that has failed with this errno. */
 /* Starts a child that writes a struct lease to a pipe after each query, until it is killed or the caller exits.
  * Returns its pid and the end to read; or -1 and errno. */
 pid_t lease_start_poller(const struct lease_source *source, int *ret_pipe);

@@ -11,11 +11,13 @@
 #include <sys/statfs.h>
 #include <sys/time.h>
 #include <sysexits.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "fuse/cli/frame/patience.h"
 #include "fuse/cli/guard/descendants.h"
 #include "fuse/cli/guard/guard.h"
+#include "fuse/cli/guard/last_success.h"
 #include "fuse/cli/guard/lease.h"
 #include "fuse/cli/guard/supervise.h"
 
@@ -150,11 +152,57 @@ static const char *explain(enum stop_cause cause)
     return cause == STOP_NO_MOUNT ? "the mount has ended: ending the command" : "the lock is lost: killing the command";
 }
 
+/* ---- once in each period ---- */
+
+struct periodic_run {
+    int file; /* The locked file, with O_PATH. */
+    uint64_t started_s;
+};
+
+/* Exits if the period has had its run, or if a success could not be recorded, which would repeat the job endlessly. */
+static struct periodic_run begin_periodic_run(const struct invocation *a, int locked)
+{
+    struct timespec now; /* time(2) lags by a tick, so it may still show the period before cron's minute. */
+    uint64_t last_s;
+    int file = last_success_open(locked);
+    if (file < 0 || !last_success_read(file, &last_s))
+        fail(a, EX_NOINPUT, "cannot read the last success from", strerror(errno));
+    clock_gettime(CLOCK_REALTIME, &now);
+    if (last_success_covers(last_s, a->period_s, (uint64_t)now.tv_sec))
+        exit(0);
+    if (!last_success_write(file, last_s))
+        fail(a, EX_CANTCREAT, "--every cannot record a success in", strerror(errno));
+    return (struct periodic_run){file, (uint64_t)now.tv_sec};
+}
+
+/* This process still holds the lock, so the next holder sees the record. If the lock is lost, the write is fenced. */
+static void record_success(const struct invocation *a, const struct periodic_run *run)
+{
+    patience_set_statuses(EX_TEMPFAIL, EX_TEMPFAIL);
+    patience_begin(&patience, PATIENCE_CHANGES);
+    if (patience_end(&patience, last_success_write(run->file, run->started_s) ? 0 : errno))
+        fail(a, EX_TEMPFAIL, "the command may be repeated, because its success cannot be recorded in", strerror(errno));
+}
+
+/* Most calls of a periodic job are not needed, and they must not pile up behind a long run. */
+static struct invocation with_defaults(struct invocation a)
+{
+    if (a.period_s && !a.has_wait)
+        a.wait_us = 0;
+    if (a.period_s && !a.has_conflict_status)
+        a.conflict_status = 0;
+    return a;
+}
+
+/* ---- the command ---- */
+
 /* `command` follows FILE and an optional "--". Returns NULL if the operands are right. */
 static enum rgkv_err check_operands(const struct invocation *a, char *const *command, struct buf *why)
 {
     if (!a->n_words)
         return FAILURE(why, RGKV_INVALID, "FILE and COMMAND are missing");
+    if (a->period_s && a->shared)
+        return FAILURE(why, RGKV_INVALID, "--every needs an exclusive lock, so it cannot be combined with --shared");
     if (!command[0])
         return FAILURE(why, RGKV_INVALID, "COMMAND is missing after %s", a->words[0]);
     if (command > a->words + 1 || command[0][0] != '-')
@@ -164,8 +212,9 @@ static enum rgkv_err check_operands(const struct invocation *a, char *const *com
     return FAILURE(why, RGKV_INVALID, "options such as %s come before FILE", command[0]);
 }
 
-int lock_command_run(const struct invocation *a)
+int lock_command_run(const struct invocation *in)
 {
+    const struct invocation options = with_defaults(*in), *a = &options;
     struct lease lease;
     char *const *command = a->words + 1 + (a->n_words > 1 && !strcmp(a->words[1], "--"));
     struct buf why = {0};
@@ -185,8 +234,12 @@ int lock_command_run(const struct invocation *a)
     }
     refuse_other_file_system(a);
     int fd = acquire(a, &lease);
+    struct periodic_run run = a->period_s ? begin_periodic_run(a, fd) : (struct periodic_run){0};
     if (is_limited)
         patience_end(&patience, 0);
     struct supervised job = {a->words[0], command, lease_source_of_lock(fd), lease, explain};
-    return supervise_exit(supervise(&job));
+    struct supervised_end end = supervise(&job);
+    if (a->period_s && !end.status)
+        record_success(a, &run);
+    return supervise_exit(end);
 }

@@ -4,6 +4,6 @@
 
 #include "fuse/cli/frame/args.h"
 
-int lock_command_run(const struct invocation *a); /* The first operand is FILE. Returns the exit status. */
+int lock_command_run(const struct invocation *in); /* The first operand is FILE. Returns the exit status. */
 
 #endif

@@ -26,7 +26,7 @@ struct supervised_end {
     int signal; /* The command died of this signal, which the caller got, too. 0: it did not. */
 };
 
-/* Takes the source's locked file. The caller's signals stay blocked afterwards. */
+/* Takes the source's locked file, which stays locked until the caller exits. Its signals stay blocked, too. */
 struct supervised_end supervise(const struct supervised *job);
 int supervise_exit(struct supervised_end end); /* Dies of the signal, or else returns the status. */
 

@@ -1,5 +1,7 @@
 #include "ctrl/backup/backup.h"
 
+#include "base/period.h"
+
 bool backup_host_allows(char c)
 {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || (c && strchr(".-_", c));
@@ -34,7 +36,8 @@ enum rgkv_err backup_command_check(const struct backup_command *k, struct buf *w
 /* A success in a later period is from a wrong clock, and must not stop the backups until then. */
 bool backup_is_due(const struct backup_record *r, uint32_t period_s, uint64_t wall_s)
 {
-    return !period_s || !r->regular.exists || r->failure.fault || r->regular.snapshot_s / period_s != wall_s / period_s;
+    return !period_s || !r->regular.exists || r->failure.fault ||
+           !period_is_same(period_s, r->regular.snapshot_s, wall_s);
 }
 
 bool backup_lease_has_expired(const struct backup_record *r, uint64_t time_us)

@@ -30,7 +30,7 @@ enum rgkv_err backup_parse_period(struct bytes word, uint32_t *ret_period_s, str
     if (duration_parse_s(word, BARE_REFUSED, &period_s, why))
         return RGKV_INVALID;
     if (!period_s || period_s > BACKUP_PERIOD_S_MAX)
-        return FAILURE(why, RGKV_RANGE, "the period of backups is between 1s and 366d");
+        return FAILURE(why, RGKV_RANGE, "a period is between 1s and 366d");
     *ret_period_s = period_s;
     return RGKV_OK;
 }

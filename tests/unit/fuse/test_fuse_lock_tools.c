@@ -9,6 +9,7 @@
 #include "base/json.h"
 #include "fuse/virtual/control/lock_text.h"
 #include "fuse/cli/guard/deadline.h"
+#include "fuse/cli/guard/last_success.h"
 
 #define S UINT64_C(1000000)
 
@@ -27,6 +28,42 @@ static void deadlines_count_from_the_confirmation_and_not_from_its_report(void *
     assert_int_equal(d.cause, STOP_NONE);
     assert_int_equal(d.term_us, 15 * S);
     assert_int_equal(d.kill_us, 19 * S);
+}
+
+static void a_revoked_registration_brings_sigterm_before_sigkill(void **state)
+{
+    struct deadlines d = deadlines_of(100 * S);
+    deadlines_lease(&d, (struct lease){.state = LEASE_REVOKED}, 11 * S);
+    deadlines_lease(&d, (struct lease){.state = LEASE_REVOKED}, 12 * S);
+    assert_int_equal(d.cause, STOP_LOST);
+    assert_int_equal(d.term_us, 11 * S);
+    assert_int_equal(d.kill_us, 15 * S);
+}
+
+/* Each machine calls at every full minute of its own clock. The clocks are 0, `skew` / 2 and `skew` seconds late. */
+static void machines_with_different_clocks_run_a_job_once_in_each_period(void **state)
+{
+    const uint64_t start_s = 1800000000, length_s = 3 * 3600;
+    for (const uint32_t *period_s = (const uint32_t[]){60, 300, 3600, 0}; *period_s; period_s++)
+        for (unsigned skew_s = 0; skew_s <= CLOCK_SKEW_S_MAX; skew_s++) {
+            uint64_t last_s = start_s - *period_s, runs = 0;
+            for (uint64_t true_s = start_s; true_s < start_s + length_s; true_s++)
+                for (unsigned machine = 0; machine < 3; machine++) {
+                    uint64_t now_s = true_s - skew_s * machine / 2;
+                    if (now_s % 60 || last_success_covers(last_s, *period_s, now_s))
+                        continue;
+                    assert_int_equal(now_s / *period_s, last_s / *period_s + 1);
+                    last_s = now_s;
+                    runs++;
+                }
+            assert_int_equal(runs, length_s / *period_s);
+        }
+}
+
+static void a_success_far_in_the_future_does_not_stop_the_job(void **state)
+{
+    assert_false(last_success_covers(1800000000 + CLOCK_SKEW_S_MAX + 1, 60, 1800000000));
+    assert_false(last_success_covers(UINT64_MAX, 86400, 1800000000));
 }
 
 static void a_confirmation_after_sigterm_does_not_delay_sigkill(void **state)
@@ -109,6 +146,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(deadlines_count_from_the_confirmation_and_not_from_its_report),
+        cmocka_unit_test(a_revoked_registration_brings_sigterm_before_sigkill),
+        cmocka_unit_test(machines_with_different_clocks_run_a_job_once_in_each_period),
+        cmocka_unit_test(a_success_far_in_the_future_does_not_stop_the_job),
         cmocka_unit_test(a_confirmation_after_sigterm_does_not_delay_sigkill),
         cmocka_unit_test(leftover_processes_do_not_outlive_the_lease_or_change_the_status),
         cmocka_unit_test(entries_without_a_report_a_path_or_an_id_are_listed),
