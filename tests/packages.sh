@@ -23,7 +23,7 @@ basic_packages="libcmocka-dev python3 procps iproute2 man-db git xz-utils"
 test_packages="$pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy-22 shellcheck pyflakes3 mypy curl chromium
  inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static xfsprogs btrfs-progs
- locales qemu-utils qemu-system-x86 python3-tdb tdb-tools mergerfs bindfs rsyslog clang-22 libclang-rt-22-dev"
+ nginx locales qemu-utils qemu-system-x86 python3-tdb tdb-tools mergerfs bindfs rsyslog clang-22 libclang-rt-22-dev"
 case ${1:-} in
 --build-only) want=$packages && [ "$(id -u)" != 0 ] || want="$packages $driver_packages" ;;
 --pack) want="$packages $driver_packages $pack_packages" ;;
