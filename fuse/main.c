@@ -39,6 +39,7 @@
 #include "fuse/shared/owner/driver.h"
 #include "fuse/host/mountpoint.h"
 #include "fuse/host/private_store.h"
+#include "fuse/host/stale.h"
 #include "fuse/host/unit_scope.h"
 #include "fuse/core/call/root.h"
 #include "fuse/shared/open/held.h"
@@ -69,7 +70,7 @@ struct program {
     struct embedded_watch embedded_watch;
     struct invited invited;
     struct reinvited reinvited;
-    struct remembered *remembered; /* It lives as long as the mount's client. */
+    struct remembered *remembered; /* It lives as long as the mount's client. NULL for a stale copy. */
     struct handover *handover;
     struct standby standby;
     bool resumes_standby;          /* An upgrade has started this program in place of a standby. */
@@ -161,6 +162,19 @@ static void start_embedded(struct program *p)
     p->options.n_controllers = 1;
 }
 
+static void start_stale(struct program *p)
+{
+    struct options *o = &p->options;
+    struct buf why = {0};
+    struct target t;
+    if (stale_start(o->data_dir, o->key, &t, &why))
+        fail(p, EXIT_MOUNT, &why);
+    memcpy(o->controllers, t.addrs, sizeof t.addrs);
+    o->n_controllers = t.n;
+    memcpy(o->key, t.key, sizeof t.key);
+    make_absolute(o->key);
+}
+
 static uint64_t patience_us(const struct program *p) { return p->options.timeout_us ? p->options.timeout_us : TIMEOUT_S_DEFAULT * 1000000u; }
 
 /* A mount that the system makes at its start and can do without: the others may start later, and nobody would mount it again. */
@@ -211,7 +225,7 @@ static enum rgkv_err new_client(struct program *p)
     o.locks_local = p->options.locks_local;
     memcpy(o.controllers, p->options.controllers, sizeof o.controllers);
     enum rgkv_err err = net_client_new(&p->loop, &o, &p->mount.client);
-    if (!err)
+    if (!err && !p->options.stale)
         p->remembered = remembered_start(&p->loop, p->mount.client, &o);
     return err;
 }
@@ -539,7 +553,8 @@ static void reach_and_mount(struct program *p)
         standby_upgrade_listen(&p->standby.upgrade, &p->mount,
                                &(struct handover_hooks){p->argv, save_standby, standby_pause});
     connect_cluster(p);
-    remembered_flush(p->remembered);
+    if (p->remembered)
+        remembered_flush(p->remembered);
     find_snapshot(p);
     take_volume(p);
     check_prefix(p);
@@ -562,7 +577,10 @@ static bool start(struct program *p, int argc, char **argv)
         prctl(PR_SET_PDEATHSIG, SIGTERM); /* The wait for a volume ends with mount(8). The fork clears this. */
     daemon_begin(&p->daemon, p->options.foreground);
     signal(SIGPIPE, SIG_IGN);
-    choose_store(p);
+    if (p->options.stale)
+        start_stale(p);
+    else
+        choose_store(p);
     start_embedded(p);
     reach_and_mount(p);
     return true;

@@ -36,6 +36,7 @@ static bool parse(const char *line, struct mount_entry *ret_e)
     const char *type = strstr(line, TYPE), *source = type ? type + strlen(TYPE) : "";
     ret_e->rgkvfs = type != NULL;
     (void)snprintf(ret_e->source, sizeof ret_e->source, "%.*s", (int)strcspn(source, " "), source);
+    ret_e->is_stale = !strcmp(ret_e->source, MOUNT_SOURCE_STALE);
     unescape(ret_e->root);
     unescape(ret_e->path);
     return true;

@@ -6,11 +6,14 @@
 #include <stdio.h>
 #include <sys/types.h>
 
+#define MOUNT_SOURCE_STALE "rgkvfs:stale" /* The source of each mount with -o stale. */
+
 /* A file system that is bound to several places has an entry for each. */
 struct mount_entry {
     int id;
     char device[24]; /* "0:57" */
     bool rgkvfs;
+    bool is_stale; /* It shows a stale copy, so no command may choose it by default. */
     uid_t owner; /* Only of a FUSE mount. */
     gid_t group; /* The group with which the owner has mounted it. */
     char path[PATH_MAX];

@@ -8,6 +8,7 @@
 #include "base/size.h"
 #include "base/suggest.h"
 #include "ctrl/text/text.h"
+#include "fuse/host/mount_table.h"
 #include "kv/kv.h"
 
 const char options_usage[] =
@@ -25,6 +26,7 @@ const char options_usage[] =
     "  -o nocreate       fail if the volume's directory is missing\n"
     "  -o private=false  let other users enter a new volume through a mount of all files\n"
     "  -o snapshot=VOLUME@NAME   mount that snapshot of a top-level directory, read only\n"
+    "  -o stale          read this machine's own copy without a quorum; changes may be missing\n"
     "  -o timeout=S      give up after S seconds (30)     -o hard           wait for ever\n"
     "  -o ro             read only                        -o allow_other    other users too\n"
     "  -o commit=write   send every write at once         -o commit=auto    (default)\n"
@@ -303,6 +305,10 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
         return copy_text(o->fsname, word + 7, "fsname", why);
     if (text_starts(word, "data="))
         return copy_text(o->data_dir, word + 5, "data", why);
+    if (text_starts(word, "stale=")) {
+        o->stale = true;
+        return copy_text(o->data_dir, word + 6, "stale", why);
+    }
     if (text_starts(word, "key="))
         return copy_text(o->key, word + 4, "key", why);
     *ret_known = text_starts(word, "x-") || text_starts(word, "comment=") || text_starts(word, "subtype=") ||
@@ -313,7 +319,7 @@ MUST_USE static enum rgkv_err parse_valued(struct options *o, const char *word, 
 static void suggest_option(const char *word, struct buf *why)
 {
     static const char *const names[] = {"timeout", "cache", "cache_size", "commit", "locks", "poll", "prefix", "fsname", "data", "key", "ctrl", "snapdir",
-                                        "snapshot", "reexport",
+                                        "snapshot", "reexport", "stale",
                                         "volume", "wait", "inotify", "hard", "remount", "allow_other", "nonempty", "nocreate", "acl", "noacl", "nfs", "nofail", "_netdev", "noauto", "defaults"};
     struct suggestion s = suggestion_for(bytes_of(word, strcspn(word, "=")));
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
@@ -354,6 +360,8 @@ MUST_USE static enum rgkv_err parse_option(struct options *o, const char *word, 
         o->allow_other = true;
     else if (!strcmp(word, "nonempty"))
         o->nonempty = true;
+    else if (!strcmp(word, "stale"))
+        o->stale = true;
     else if (!strcmp(word, "idmap"))
         o->idmap = true;
     else if (!strcmp(word, "nocreate") || !strcmp(word, "private=false"))
@@ -506,6 +514,8 @@ enum rgkv_err options_change(struct options *o, struct bytes words, struct buf *
         err = check_for_volume(&changed, why);
     if (!err)
         err = check_for_nfs(&changed, why);
+    if (!err && o->stale && is_given(&changed, "cache="))
+        err = FAILURE(why, RGKV_INVALID, "cache= does not go with stale");
     memcpy(changed.given, o->given, sizeof changed.given);
     if (!err)
         *o = changed;
@@ -645,11 +655,32 @@ MUST_USE static enum rgkv_err use_snapshot(struct options *o, struct buf *why)
     return RGKV_OK;
 }
 
+/* A stale copy never changes and takes no change, so the kernel may cache it, and the mount needs no leases, pins,
+ * locks or watches. mount(8) adds `rw` by itself. Other users stay out, because the copy may have missed a chmod. */
+MUST_USE static enum rgkv_err use_stale(struct options *o, struct buf *why)
+{
+    static const char *const refused[] = {"volume=", "snapshot=", "data=",    "wait=",    "fsname=", "cache=",
+                                          "locks=",  "inotify=",  "snapdir=", "nfs",      "remount", "allow_other"};
+    for (size_t i = 0; i < ARRAY_LEN(refused); i++)
+        if (is_given(o, refused[i]))
+            return FAILURE(why, RGKV_INVALID, "%s does not go with stale", refused[i]);
+    if (o->n_controllers)
+        return FAILURE(why, RGKV_INVALID, "stale reads this machine's own copy: name no controllers");
+    strcpy(o->fsname, MOUNT_SOURCE_STALE);
+    o->read_only = o->cache_none = o->locks_local = o->inotify_off = true;
+    o->cache_s = TIMEOUT_S_MAX;
+    o->embedded = false;
+    o->snapdir[0] = '\0';
+    return RGKV_OK;
+}
+
 /* These checks need all words. */
 MUST_USE static enum rgkv_err use_kind(struct options *o, struct buf *why)
 {
     if (o->idmap && !o->allow_other && !o->remount)
         return FAILURE(why, RGKV_INVALID, "idmap needs allow_other");
+    if (o->stale)
+        return use_stale(o, why);
     if (o->nfs && !is_given(o, "commit="))
         o->commit = COMMIT_WRITE;
     if (check_for_nfs(o, why))
@@ -698,13 +729,15 @@ void options_print(const struct options *o, struct buf *out)
     print_name(out, "prefix", prefix);
     if (o->volume[0])
         print_name(out, "volume", o->volume);
+    if (o->stale)
+        buf_printf(out, "stale 1\n");
     if (o->timeout_us)
         buf_printf(out, "timeout %llu\n", (unsigned long long)(o->timeout_us / 1000000u));
     else
         buf_printf(out, "timeout hard\n");
     if (o->volume[0])
         buf_printf(out, "cache volume\n");
-    else if (o->cache_none || o->cache_kernel)
+    else if ((o->cache_none && !o->stale) || o->cache_kernel)
         buf_printf(out, "cache %s\n", o->cache_none ? "none" : "kernel");
     else
         buf_printf(out, "cache %g\n", o->cache_s);

@@ -39,6 +39,7 @@ struct options {
     char prefix[KEY_BYTES_MAX + 1]; /* the directory of the cluster that is mounted: a key, "": all of it */
     char volume[KEY_COMPONENT_BYTES_MAX + 1]; /* -o volume=; `prefix` is the same then. "": a shared mount */
     char snapshot[OPTION_BYTES_MAX]; /* -o snapshot=VOLUME@NAME, or ""; `prefix` becomes the directory's name in it */
+    bool stale;                    /* -o stale: this machine's own copy is mounted; `data_dir` is its node's, or "" */
     uint64_t wait_us;              /* -o wait=: for another owner of the volume, or WAIT_FOREVER */
     char snapdir[KEY_COMPONENT_BYTES_MAX + 1]; /* the name of the snapshots in the root; "": none */
     char kernel[OPTION_BYTES_MAX]; /* the options that the kernel and libfuse understand, comma before each */

@@ -134,6 +134,11 @@ static void read_record(char ret_path[static PATH_MAX])
     fclose(f);
 }
 
+const char *data_disk_service_dir(void)
+{
+    return access(DATA_LINK, F_OK) && !access(DATA_DIR, F_OK) ? DATA_DIR : DATA_LINK;
+}
+
 void data_disk_probe(struct data_disk *ret_d)
 {
     struct stat st;

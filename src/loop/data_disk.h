@@ -26,6 +26,7 @@ struct data_disk {
     bool has_node;              /* `dir` has a manifest. */
 };
 
+const char *data_disk_service_dir(void);       /* DATA_LINK, or DATA_DIR if only that exists. */
 void data_disk_probe(struct data_disk *ret_d); /* Changes nothing. */
 /* True if a node with its data in `dir` would need a mount point of /etc/fstab that is not mounted. */
 bool data_disk_is_unmounted(const char *dir, char ret_mount_point[static PATH_MAX]);

@@ -224,6 +224,8 @@ static void on_closed(uv_handle_t *timer)
 
 void remembered_stop(struct remembered *r)
 {
+    if (!r)
+        return;
     r->client = NULL;
     lazy_timer_close(&r->check, on_closed);
 }

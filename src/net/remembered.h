@@ -16,7 +16,7 @@ struct remembered;
  * file is a hint: if it cannot be read or written, the client has only the configured controllers. */
 struct remembered *remembered_start(uv_loop_t *loop, struct net_client *client, const struct net_client_options *o);
 void remembered_flush(struct remembered *r); /* Runs the loop until the file is current, or its write has failed. */
-void remembered_stop(struct remembered *r);  /* Must precede net_client_close. The loop frees the memory. */
+void remembered_stop(struct remembered *r);  /* Precedes net_client_close. The loop frees `r`, which may be NULL. */
 /* Reads the file, and returns the number of its addresses, or 0. It may block. */
 unsigned remembered_load(const char *key_file, const struct net_client_options *o,
                          char ret_addrs[MEMBERS_MAX][ADDR_BYTES_MAX]);

@@ -8,6 +8,7 @@
  *     keys.c      its key and its cluster's; dissent.c finds the machine that has the wrong one
  *     lost.c      it is told, while it is down, that others are lost for ever
  *     holder.c    it delays the stop of the running node while the system shuts down
+ *     stale.c     it serves its own copy of the files to root, without a quorum
  *     log.c       lines to standard error that never block
  *     ../http     the status page and the metrics; page_watch.c turns them on and off
  *     ../net      the loop: sockets, disks, time      ../node  what the node does
@@ -39,6 +40,7 @@
 #include "rgkvd/page_watch.h"
 #include "rgkvd/process.h"
 #include "rgkvd/self.h"
+#include "rgkvd/stale.h"
 
 #define EXIT_DUPLICATE 3
 #define STOP_MS_MAX 5000u
@@ -490,6 +492,8 @@ int main(int argc, char **argv)
         return 1;
     case OPTIONS_HOLD:
         return waits ? 0 : holder_run(&d.options);
+    case OPTIONS_SERVE_STALE:
+        return stale_run(&d.options);
     case OPTIONS_RUN:
         break;
     }

@@ -10,6 +10,7 @@ enum options_action {
     OPTIONS_AWAIT_DISK,
     OPTIONS_LOST,
     OPTIONS_HOLD,
+    OPTIONS_SERVE_STALE,
     OPTIONS_VERSION,
     OPTIONS_HELP
 };

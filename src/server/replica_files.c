@@ -7,6 +7,7 @@
 #include "node/request/apply.h"
 #include "store/extents/index.h"
 #include "store/smallfile.h"
+#include "store/wal/walk.h"
 
 static void table_path(const struct replica_files *f, char path[static VFS_PATH_BYTES], uint64_t number)
 {
@@ -273,20 +274,51 @@ void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, con
     buf_release(&why);
 }
 
+/* Adds the extents to a table that was opened from `path` only for reading. Takes `inner`. */
+static enum rgkv_err add_extents_to_read(struct replica_files *f, const char *path, struct table *inner,
+                                         struct table **ret_t, struct buf *why)
+{
+    char links[VFS_PATH_BYTES];
+    const struct extent_table_options o = {.inner = inner, .free = table_free, .vfs = f->vfs, .dir = links,
+                                           .sizes = EXTENT_SIZES_DEFAULT, .is_read_only = true};
+    vfs_path(links, path, "extents");
+    enum rgkv_err err = extent_table_open(&o, ret_t, why);
+    if (err)
+        table_free(inner);
+    return err;
+}
+
+enum rgkv_err replica_files_view_table(struct replica_files *f, struct table **ret_t, struct buf *why)
+{
+    char path[VFS_PATH_BYTES];
+    struct table *inner = NULL;
+    enum rgkv_err err = read_number(f, why);
+    table_path(f, path, f->number);
+    err = err ? err : table_rocks_open_to_keep(path, f->shared, &inner, why);
+    return err ? err : add_extents_to_read(f, path, inner, ret_t, why);
+}
+
+enum rgkv_err replica_files_view_log(struct replica_files *f, uint64_t applied, struct wal_recovered *ret_recovered,
+                                     struct buf *why)
+{
+    char path[VFS_PATH_BYTES], table[VFS_PATH_BYTES];
+    vfs_path(path, f->dir, "wal");
+    table_path(f, table, f->number);
+    const struct wal_options options = {.must_have_seal = f->sealed, .wanted_after = applied, .table = table};
+    return wal_view(f->vfs, path, &f->identity, &options, ret_recovered, why);
+}
+
 struct table *replica_files_supplier(struct replica_files *f)
 {
     static pthread_mutex_t opening = PTHREAD_MUTEX_INITIALIZER;
-    char path[VFS_PATH_BYTES], links[VFS_PATH_BYTES];
-    struct extent_table_options o = {.free = table_free, .vfs = f->vfs, .dir = links, .sizes = EXTENT_SIZES_DEFAULT, .is_read_only = true};
+    char path[VFS_PATH_BYTES];
+    struct table *inner = NULL;
     struct buf why = {0};
     if (f->table)
         return f->table;
     pthread_mutex_lock(&opening);
-    if (!f->supplier && !open_to_read(f, path, &o.inner, &why)) {
-        vfs_path(links, path, "extents");
-        if (extent_table_open(&o, &f->supplier, &why))
-            table_free(o.inner);
-    }
+    if (!f->supplier && !open_to_read(f, path, &inner, &why))
+        (void)add_extents_to_read(f, path, inner, &f->supplier, &why);
     struct table *supplier = f->supplier;
     pthread_mutex_unlock(&opening);
     buf_release(&why);

@@ -15,7 +15,7 @@ fuse/mount/handover/state.c
         resident_heads cached_heads write_buffers dir_rounds open_dirs growth holds margins waits_timer
     fuse/host/options.h options help version foreground debug fake sloppy remount embedded fsname data_dir snapdir
         kernel read_only allow_other nonempty poll_off inotify_off locks_local control given
-        volume wait_us idmap dirsync nfs reexport names_source source_is_none snapshot
+        volume wait_us idmap dirsync nfs reexport names_source source_is_none snapshot stale
     fuse/shared/open/numbers.h numbers
     fuse/core/state/space.h space
     fuse/shared/open/state.h refresh_state cluster_locks checked_at paged programs

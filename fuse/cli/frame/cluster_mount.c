@@ -18,7 +18,7 @@ struct choice {
 
 static bool is_usable(const struct mount_entry *e)
 {
-    if (!e->rgkvfs || binds_is_of_plugin(e))
+    if (!e->rgkvfs || e->is_stale || binds_is_of_plugin(e))
         return false;
     int number = reply_probe(e->path, "version");
     return number != ENOENT && number != EACCES;

@@ -27,7 +27,7 @@ struct found_mounts {
 
 /* Leaves the innermost mount of the working directory in `ret_path`, or else the last one. With `needs_ctrl` the
  * function asks each mount, which may hang. The plug-in's mounts never have control files, and only root could ask
- * them. */
+ * them. A stale copy counts only for a user who has entered it. */
 static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_mounts *found)
 {
     char here[PATH_MAX];
@@ -35,7 +35,8 @@ static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_m
     if (!getcwd(here, sizeof here))
         here[0] = '\0';
     for (struct mount_entry e; mount_table_next(&table, &e);) {
-        if (!e.rgkvfs || binds_is_of_plugin(&e) || (needs_ctrl && probe_control_files(e.path) == ENOENT))
+        if (!e.rgkvfs || binds_is_of_plugin(&e) || (e.is_stale && !below(here, e.path)) ||
+            (needs_ctrl && probe_control_files(e.path) == ENOENT))
             continue;
         buf_printf(&found->names, "%s", found->n++ ? ", " : "");
         quote_name(&found->names, bytes_str(e.path));

@@ -19,7 +19,7 @@
 
 /* ---- the data directory ---- */
 
-const char *host_data_dir(void) { return access(DATA_LINK, F_OK) && !access(DATA_DIR, F_OK) ? DATA_DIR : DATA_LINK; }
+const char *host_data_dir(void) { return data_disk_service_dir(); }
 
 const char *host_node_dir(const struct host *h) { return h->new_dir[0] ? h->new_dir : host_data_dir(); }
 

@@ -103,6 +103,14 @@ static void check_volume(struct report *r)
     buf_printf(&r->why, "%s\n", r->m->volume_loss);
 }
 
+static void check_stale_copy(struct report *r)
+{
+    if (!r->m->options->stale)
+        return;
+    r->serves = false;
+    buf_printf(&r->why, "this mount shows a stale copy, and says nothing about the cluster\n");
+}
+
 static bool holds_lost_lock(const struct mount *m)
 {
     struct locker_stats stats;
@@ -129,6 +137,7 @@ static struct report report_of(const struct mount *m, const json_t *state)
         return r;
     }
     check_volume(&r);
+    check_stale_copy(&r);
     check_controller(&r);
     check_lost_locks(&r);
     check_placement(&r);

@@ -42,8 +42,19 @@ void lost_list_add(struct buf *lost, const char *addr)
     buf_printf(lost, "%s%s", lost->len ? "," : "", addr);
 }
 
+/* Names the stale copy in the problem's detail. It is no remedy, because it does not end the outage, and because a
+ * script that runs the remedies must not mount one. */
+static void mention_stale_copy(struct problem *p)
+{
+    buf_printf(&p->detail,
+               "%sTo copy files meanwhile, mount a node's own copy, which may lack recent changes: "
+               "`mkdir -p /mnt/stale && rgkvfs /mnt/stale -o stale`.",
+               p->detail.len ? " " : "");
+}
+
 void advise_recover(struct problem *p, struct bytes lost)
 {
+    mention_stale_copy(p);
     struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "%s. The command shows the losses, and asks first.",
                                   lost.len ? "If the unreachable machines are lost permanently, continue without them"
                                            : "If nothing else helps, continue with the best copy");

@@ -50,7 +50,7 @@ struct extent_table_options {
     struct wal_places *places;
     struct extents_shared *shared; /* NULL: get_now and iter_now never find an extent. */
     struct extent_sizes sizes;
-    bool is_read_only; /* The table serves only gets, changes no file, and needs no `places`. */
+    bool is_read_only; /* The table serves only reads, changes no file, and needs no `places`. */
 };
 
 /* Reads one row for each shard that has extents, and two for each unswept segment up to the newest one with extents.

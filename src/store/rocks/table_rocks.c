@@ -341,9 +341,9 @@ static struct table_rocks *closed_table_new(const char *dir, struct table_rocks_
     return t;
 }
 
-enum rgkv_err table_rocks_open_to_read(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)
+/* Takes `t`. */
+static enum rgkv_err open_read_only(struct table_rocks *t, struct table **ret_t, struct buf *why)
 {
-    struct table_rocks *t = closed_table_new(dir, shared);
     t->is_read_only = true;
     enum rgkv_err err = table_rocks_open_read_only(t, &t->db, why);
     if (err)
@@ -351,6 +351,20 @@ enum rgkv_err table_rocks_open_to_read(const char *dir, struct table_rocks_share
     else
         *ret_t = &t->table;
     return err;
+}
+
+enum rgkv_err table_rocks_open_to_read(const char *dir, struct table_rocks_shared *shared, struct table **ret_t,
+                                       struct buf *why)
+{
+    return open_read_only(closed_table_new(dir, shared), ret_t, why);
+}
+
+enum rgkv_err table_rocks_open_to_keep(const char *dir, struct table_rocks_shared *shared, struct table **ret_t,
+                                       struct buf *why)
+{
+    struct table_rocks *t = closed_table_new(dir, shared);
+    rocksdb_options_set_max_open_files(t->options, -1);
+    return open_read_only(t, ret_t, why);
 }
 
 enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why)

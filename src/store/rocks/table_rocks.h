@@ -28,6 +28,9 @@ MUST_USE enum rgkv_err table_rocks_probe(const char *dir, struct table_rocks_sha
  * NOT_FOUND: there is no database. Blocks. */
 MUST_USE enum rgkv_err table_rocks_open_to_read(const char *dir, struct table_rocks_shared *shared, struct table **ret_t,
                                                 struct buf *why);
+/* The same, but the table keeps all its files open, so it stays readable when another process compacts them away. */
+MUST_USE enum rgkv_err table_rocks_open_to_keep(const char *dir, struct table_rocks_shared *shared,
+                                                struct table **ret_t, struct buf *why);
 /* Opens or creates; whoever names `dir` syncs the directory that it is in. `why` gets RocksDB's own words on failure (DAMAGED, IO, CONFLICT, NO_SPACE). */
 MUST_USE enum rgkv_err table_rocks_open(const char *dir, struct table_rocks_shared *shared, struct table **ret_t, struct buf *why);
 /* Makes everything written before the call durable; OK only if the write buffers are seen to hold none of it.

@@ -474,6 +474,13 @@ static struct wal *wal_new(struct vfs *v, const char *dir, const struct wal_iden
     return w;
 }
 
+static struct recovery recovery_begin(struct vfs *v, const char *dir, const struct wal_identity *id,
+                                      const struct wal_options *options, struct buf *why)
+{
+    return (struct recovery){.w = wal_new(v, dir, id, options), .why = why, .wanted_after = options->wanted_after,
+                             .table = options->table, .must_have_seal = options->must_have_seal};
+}
+
 static void give(struct recovery *r, struct wal **ret_wal, struct wal_recovered *ret)
 {
     const struct wal *w = r->w;
@@ -506,8 +513,7 @@ static void recovery_release(struct recovery *r)
 static enum rgkv_err open_once(struct recovery *r, struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
                                struct buf *why)
 {
-    *r = (struct recovery){.w = wal_new(v, dir, id, options), .why = why, .wanted_after = options->wanted_after, .table = options->table,
-                           .must_have_seal = options->must_have_seal};
+    *r = recovery_begin(v, dir, id, options, why);
     enum rgkv_err err = options->must_exist ? RGKV_OK : io_failed(r, v->ops->mkdir(v, dir));
     if (!err)
         err = list_segments(r);
@@ -528,13 +534,32 @@ static bool may_salvage(struct recovery *r, enum rgkv_err err)
     return err == RGKV_DAMAGED && !r->table_is_old;
 }
 
+/* Reads a log, and changes no file. NOT_FOUND: it has no segment. */
+static enum rgkv_err read_existing(struct recovery *r)
+{
+    enum rgkv_err err = list_segments(r);
+    return err ? err : r->n_numbers ? read_log(r) : RGKV_NOT_FOUND;
+}
+
+enum rgkv_err wal_view(struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
+                       struct wal_recovered *ret_recovered, struct buf *why)
+{
+    struct recovery r = recovery_begin(v, dir, id, options, why);
+    struct wal *w = NULL;
+    enum rgkv_err err = read_existing(&r);
+    if (!err)
+        give(&r, &w, ret_recovered);
+    wal_close(w);
+    recovery_release(&r);
+    return err;
+}
+
 enum rgkv_err wal_inspect(struct vfs *v, const char *dir, const struct wal_identity *id, const struct wal_options *options,
                           struct wal_walk *walk, struct wal_findings *ret_f, struct buf *why)
 {
-    struct recovery r = {.w = wal_new(v, dir, id, options), .why = why, .wanted_after = options->wanted_after,
-                         .table = options->table, .must_have_seal = options->must_have_seal, .keeps_no_entries = true};
-    enum rgkv_err err = list_segments(&r);
-    err = err ? err : r.n_numbers ? read_log(&r) : RGKV_NOT_FOUND;
+    struct recovery r = recovery_begin(v, dir, id, options, why);
+    r.keeps_no_entries = true;
+    enum rgkv_err err = read_existing(&r);
     struct wal_findings f = {.is_damaged = may_salvage(&r, err), .table_is_old = r.table_is_old};
     const struct wal *w = r.w;
     walk->applied = options->wanted_after;

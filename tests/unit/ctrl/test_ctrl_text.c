@@ -416,7 +416,9 @@ static void the_status_page_names_what_needs_doing(void **state)
         puts(page);
     assert_non_null(strstr(page, "shards  4 of 4 served, settled\n"));
     assert_non_null(strstr(page, "101      up              0        4        1,600      4 MiB  a:1* b:1!\n"));
-    assert_non_null(strstr(page, "- b:1 has been silent for 3 s. Too few members of group 101 can store changes.\n"));
+    assert_non_null(strstr(page, "- b:1 has been silent for 3 s. Too few members of group 101 can store changes. "
+                                 "To copy files meanwhile, "));
+    assert_non_null(strstr(page, " `mkdir -p /mnt/stale && rgkvfs /mnt/stale -o stale`.\n"));
     assert_non_null(strstr(page, "\n    rgkvfs recover --lost b:1\n"));
     assert_non_null(strstr(page, "- a:1: the disk is full (1 B of 100 B free). "));
     assert_non_null(strstr(page, "A machine that lags catches up once the data fits."));

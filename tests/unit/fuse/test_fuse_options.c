@@ -137,6 +137,21 @@ static void every_option_has_its_effect(void **state)
     assert_int_equal(o.timeout_us, 0);
 }
 
+static void a_stale_copy_is_read_only_and_never_a_private_store(void **state)
+{
+    struct options o;
+    struct buf why = {0};
+    assert_int_equal(parse(&o, &why, "mount.rgkvfs none /mnt -o stale=/srv/rgkv,rw"), RGKV_OK);
+    assert_true(o.stale && o.read_only && !o.embedded);
+    assert_string_equal(o.data_dir, "/srv/rgkv");
+    assert_int_equal(options_change(&o, bytes_str("cache=coherent"), &why), RGKV_INVALID);
+    assert_refused("rgkvfs a:1 /mnt -o stale", "name no controllers");
+    assert_refused("rgkvfs /mnt -o stale,allow_other", "allow_other does not go with stale");
+    assert_refused("rgkvfs /mnt -o volume=db,stale", "volume= does not go with stale");
+    assert_refused("rgkvfs /mnt -o stale=", "stale is empty");
+    buf_release(&why);
+}
+
 static void what_other_file_systems_take_works_or_is_explained(void **state)
 {
     struct options o;
@@ -295,6 +310,7 @@ int main(void)
         cmocka_unit_test(a_source_that_lacks_a_port_is_no_wish_for_an_embedded_node),
         cmocka_unit_test(what_mount_and_systemd_add_is_ignored),
         cmocka_unit_test(every_option_has_its_effect),
+        cmocka_unit_test(a_stale_copy_is_read_only_and_never_a_private_store),
         cmocka_unit_test(what_other_file_systems_take_works_or_is_explained),
         cmocka_unit_test(a_remount_changes_what_is_named_and_nothing_else),
         cmocka_unit_test(the_last_cache_option_wins_and_the_size_has_units),
