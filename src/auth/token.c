@@ -49,8 +49,10 @@ static bool read_fields(struct bytes data, struct token *ret_t)
 
 enum rgkv_err token_parse(struct bytes text, struct token *ret_t, struct buf *why)
 {
-    struct buf joined = {0}, data = {0};
+    struct buf line = {0}, joined = {0}, data = {0};
     enum rgkv_err err = RGKV_OK;
+    secret_line(text, &line);
+    text = buf_bytes(&line);
     for (struct bytes word; (word = bytes_take_word(&text, " \t\r\n")).len;)
         buf_put(&joined, word);
     if (!bytes_starts(buf_bytes(&joined), bytes_str(TOKEN_PREFIX)) || joined.len > TOKEN_TEXT_BYTES_MAX)
@@ -59,6 +61,7 @@ enum rgkv_err token_parse(struct bytes text, struct token *ret_t, struct buf *wh
         err = FAILURE(why, RGKV_INVALID, "the token is incomplete or has a wrong character: copy it again");
     else if (!read_fields(buf_bytes(&data), ret_t))
         err = FAILURE(why, RGKV_INVALID, "the token is not understood: it may be of a newer release");
+    buf_release(&line);
     buf_release(&joined);
     buf_release(&data);
     return err;

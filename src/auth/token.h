@@ -23,7 +23,8 @@ struct token {
 };
 
 void token_print(const struct token *t, struct buf *out);
-/* White space does not matter. INVALID, with a sentence that does not quote the text. */
+/* Accepts the forms of secret_line(), and ignores white space. INVALID, with a sentence that does not quote the
+ * text. */
 MUST_USE enum rgkv_err token_parse(struct bytes text, struct token *ret_t, struct buf *why);
 
 #endif

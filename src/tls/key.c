@@ -230,22 +230,32 @@ static void secret_release(struct buf *b)
     buf_release(b);
 }
 
+/* Does the work of secret_line(), and also finds the credential's name. */
+static unsigned read_saved(struct bytes file, struct buf *line, struct key_text *t)
+{
+    struct buf utf8 = secret_buffer(2 * file.len + 1);
+    utf8_convert(file, &utf8);
+    unsigned lines = join_lines(buf_bytes(&utf8), line);
+    read_name(buf_bytes(&utf8), t);
+    secret_release(&utf8);
+    return lines;
+}
+
+unsigned secret_line(struct bytes file, struct buf *line) { return read_saved(file, line, &(struct key_text){0}); }
+
 enum rgkv_err key_text_parse(struct bytes text, struct key_text *ret_t, struct buf *why)
 {
     struct key_text t = {0};
-    struct buf utf8 = secret_buffer(2 * text.len + 1), line = secret_buffer(2 * text.len + 1);
-    utf8_convert(text, &utf8);
-    unsigned lines = join_lines(buf_bytes(&utf8), &line);
+    struct buf line = secret_buffer(2 * text.len + 1);
+    unsigned lines = read_saved(text, &line, &t);
     enum rgkv_err err = !lines      ? refuse(why, "it has two keys")
                         : !line.len ? refuse(why, "it is empty")
                                     : read_line(buf_bytes(&line), &t, why);
     if (err && lines > 1)
         buf_printf(why, " (a key is one line, but the file has %u: has a mail program or editor changed it?)", lines);
-    read_name(buf_bytes(&utf8), &t);
     if (!err)
         *ret_t = t;
     key_text_forget(&t);
-    secret_release(&utf8);
     secret_release(&line);
     return err;
 }

@@ -8,7 +8,7 @@
  * replaces the previous public key, after a renewal. It lets a node that was down accept the new key
  * pin      the cluster's public key, for mounts that have a key of their own
  * key      the private key of such a mount. The cluster's list (auth/access.h) says what it may do
- * once     an invite: the key can only be exchanged for a new one
+ * once     an invite: the key can only be exchanged for a new one. A reusable credential lacks this word
  * path     the directory that the mount shows
  * node     the private key of one node. Only that node's data directory has it
  * at       the controllers' addresses when the file was made: connections to them are always encrypted
@@ -55,6 +55,10 @@ void key_text_forget(struct key_text *t);
 void key_hex_print(const uint8_t bytes[ED25519_BYTES], char ret_hex[KEY_HEX_BYTES]);
 bool key_hex_read(struct bytes hex, uint8_t ret_bytes[ED25519_BYTES]);
 
+/* Appends the secret that a saved file holds, such as a key or a token, as one line of UTF-8. A byte order mark,
+ * comment lines and empty lines are dropped, and wrapped lines are joined. Returns the number of joined lines, at least
+ * 1, or 0 if the file has two keys. */
+unsigned secret_line(struct bytes file, struct buf *line);
 /* INVALID with a sentence that quotes no secret; *ret_t is then unchanged. */
 MUST_USE enum rgkv_err key_text_parse(struct bytes text, struct key_text *ret_t, struct buf *why);
 /* Ends a renewal: replaces the previous private key by its public key. */

@@ -128,14 +128,27 @@ enum rgkv_err tokens_list(struct cluster *c, const struct key_text *key, struct 
     return err;
 }
 
+/* Reads lines until they hold a complete token, which its checksum shows, because the writer may keep the input open.
+ * A terminal gets only one line. */
+static enum rgkv_err read_token(struct token *ret_t, struct buf *why)
+{
+    uint8_t text[KEY_TEXT_BYTES_MAX];
+    size_t len = 0;
+    bool is_typed = isatty(STDIN_FILENO);
+    if (is_typed)
+        fputs("Token: ", stderr);
+    for (int c; len < sizeof text && (c = getchar()) != EOF;) {
+        text[len++] = (uint8_t)c;
+        if (c == '\n' && (is_typed || !token_parse(bytes_of(text, len), ret_t, why)))
+            break;
+    }
+    buf_clear(why);
+    if (!len)
+        return FAILURE(why, RGKV_INVALID, "the standard input has no token");
+    return token_parse(bytes_of(text, len), ret_t, why);
+}
+
 enum rgkv_err tokens_parse_word(const char *word, struct token *ret_t, struct buf *why)
 {
-    char line[2 * TOKEN_TEXT_BYTES_MAX];
-    if (strcmp(word, "-") != 0)
-        return token_parse(bytes_str(word), ret_t, why);
-    if (isatty(STDIN_FILENO))
-        fputs("Token: ", stderr);
-    if (!fgets(line, sizeof line, stdin))
-        return FAILURE(why, RGKV_INVALID, "the standard input has no token");
-    return token_parse(bytes_str(line), ret_t, why);
+    return strcmp(word, "-") ? token_parse(bytes_str(word), ret_t, why) : read_token(ret_t, why);
 }

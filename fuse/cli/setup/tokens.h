@@ -14,7 +14,7 @@ MUST_USE enum rgkv_err tokens_add(struct cluster *c, const struct key_text *key,
 MUST_USE enum rgkv_err tokens_list(struct cluster *c, const struct key_text *key, struct buf *out, struct buf *why);
 /* `id` "" stands for all. NOT_FOUND: no valid token has that ID. */
 MUST_USE enum rgkv_err tokens_revoke(struct cluster *c, const struct key_text *key, const char *id, struct buf *why);
-/* Parses a token. The word "-" stands for the first line of the standard input. */
+/* Parses a token. The word "-" stands for the standard input, which is read up to the token's end. */
 MUST_USE enum rgkv_err tokens_parse_word(const char *word, struct token *ret_t, struct buf *why);
 
 #endif

@@ -54,6 +54,25 @@ static void a_token_survives_line_breaks_and_needs_no_quotes(void **state)
     buf_release(&wrapped);
 }
 
+static void a_saved_token_may_have_a_mark_comments_and_empty_lines(void **state)
+{
+    struct token t = token_of(TOKEN_NODE), parsed;
+    struct buf saved = {0}, utf16 = {0};
+    token_print(&t, &text);
+    buf_printf(&saved, "# for pi4\r\n\r\n%s\r\n\r\n# until Monday\r\n", buf_string(&text));
+    buf_printf(&utf16, "\xff\xfe");
+    for (size_t i = 0; i < saved.len; i++)
+        buf_put(&utf16, bytes_of((uint8_t[]){saved.data[i], 0}, 2));
+    assert_int_equal(token_parse(buf_bytes(&utf16), &parsed, &why), RGKV_OK);
+    assert_memory_equal(&parsed.password, &t.password, sizeof t.password);
+    assert_int_equal(token_parse(buf_bytes(&saved), &parsed, &why), RGKV_OK);
+    buf_clear(&saved);
+    buf_printf(&saved, "\xef\xbb\xbf%s", buf_string(&text));
+    assert_int_equal(token_parse(buf_bytes(&saved), &parsed, &why), RGKV_OK);
+    buf_release(&saved);
+    buf_release(&utf16);
+}
+
 static void each_truncation_and_wrong_character_is_noticed(void **state)
 {
     struct token t = token_of(TOKEN_NODE);
@@ -159,6 +178,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_token_survives_line_breaks_and_needs_no_quotes),
+        TEST(a_saved_token_may_have_a_mark_comments_and_empty_lines),
         TEST(each_truncation_and_wrong_character_is_noticed),
         TEST(a_stored_token_serves_several_machines),
         TEST(either_clock_ends_a_token),
