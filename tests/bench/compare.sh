@@ -1,12 +1,13 @@
 #!/bin/bash
-# Measures puts and gets a second with etcd, ZooKeeper, Redis and rgkvfs on this machine. It prints a table, and is no
-# part of `make check`.
+# Measures puts and gets a second with etcd, ZooKeeper, Redis and rgkvfs on this machine. It prints two tables, and is
+# no part of `make check`.
 #
-#     compare.sh [ROUNDS [SECONDS [PEER…]]]     default: the median of 3 rounds of 5 s for each figure; whole seconds
+#     compare.sh [--mount] [ROUNDS [SECONDS [PEER…]]]     default: each figure is the median of 3 rounds of 5 s
 #
+#     --mount  Only the second table. `--mount 3 2` takes about two minutes.
 #     PEER     etcd, zookeeper or redis. Default: all.
 #
-# The systems take turns, and each gets the same three forms of load: one request at a time, 256 in flight on one
+# The systems take turns. In the first table, each gets three forms of load: one request at a time, 256 in flight on one
 # connection, and one in flight on each of 256 connections. Values have 256 bytes, and are read back after each run.
 # h2load can repeat only one request, so etcd gets one key. ZooKeeper gets a key for each request in flight, and the
 # others get 10,000 keys. No system uses TLS, and no mount takes part. A mount sends the requests of all its programs
@@ -18,12 +19,18 @@
 #     ZooKeeper  3        a majority           sync and getData: almost linearizable      Python, on the same cores
 #     Redis      1        its one disk         local                                      redis-benchmark, C, in batches
 #
+# The second table shows what a program sees: 1, 16 and 256 threads use files on one mount, or keys of etcd. One load
+# generator drives both, with the same keys and values (thread_bench.c). A mount answers repeated gets from its cache,
+# under leases that keep them linearizable, so another row has `cache=none`, where each get asks the cluster.
+#
 # Redis runs with `appendfsync always`. The row of a missing program is left out:
 #
 #     apt-get install etcd-server nghttp2-client zookeeper redis-server redis-tools
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
 . "$top_srcdir/tests/bench/peers-lib.sh" || exit 1
 over_tcp
+only_mount=
+[ "${1:-}" != --mount ] || { only_mount=1 && shift; }
 rounds=${1:-3}
 seconds=${2:-5}
 peers=("${@:3}")
@@ -31,8 +38,7 @@ peers=("${@:3}")
 for peer in "${peers[@]}"; do
     [[ $peer =~ ^(etcd|zookeeper|redis)$ ]] || die "$peer is not a peer: etcd, zookeeper or redis"
 done
-limit $((rounds * (seconds + 8) * 24 + 200))
-forms=("1 1" "1 256" "256 1") # Connections, and requests in flight on each.
+limit $((rounds * (seconds + 8) * 42 + 200))
 value_bytes=256
 keys=10000
 ulimit -n 8192
@@ -116,17 +122,50 @@ rgkvfs_load() {
         sed -n 's/.* ops_per_s=\([0-9]*\) .* errors=0$/\1/p'
 }
 
-# ---- the table ----
+# ---- SYSTEM_load put|get THREADS does the same for the second table. ----
 
-measure() { # SYSTEM OP CONNECTIONS DEPTH
-    local rate
-    rate=$("$1_load" "${@:2}") && [ "${rate:-0}" -gt 0 ] || die "$1: $2 with $3 connections and $4 in flight on each"
+threads_load() { "$builddir/tests/bench/thread-bench" "$@" "$seconds" "$value_bytes"; }
+etcd_threads_load() { threads_load "${etcd_leader##*:}" "$@"; }
+mount_load() { threads_load "$work/cached/cached" "$@"; }
+uncached_mount_load() { threads_load "$work/uncached/uncached" "$@"; }
+# Each mount has its own directory, so that its puts recall no lease of the other mount.
+mounts_start() {
+    mount_start cached && mount_start uncached cache=none && mkdir "$work/cached/cached" "$work/uncached/uncached" ||
+        die "no mounts"
+}
+
+# ---- the tables ----
+
+measure() { # SYSTEM OP FORM
+    local rate form
+    read -ra form <<<"$3"
+    rate=$("$1_load" "$2" "${form[@]}") && [ "${rate:-0}" -gt 0 ] || die "$1 fails: $2 $3"
     echo "$*: $rate" >&2
     echo "$rate" >>"$work/figures $*"
 }
-median() { # SYSTEM OP CONNECTIONS DEPTH
+median() { # SYSTEM OP FORM
     sort -n "$work/figures $*" | sed -n "$(((rounds + 1) / 2))p" |
         sed ':a; s/\([0-9]\)\([0-9]\{3\}\)\($\|,\)/\1,\2\3/; ta'
+}
+
+# table HEADINGS: measures each of $systems with each of $forms, and prints the medians.
+table() {
+    local round op form system line
+    for ((round = 0; round < rounds; round++)); do
+        for op in put get; do
+            for form in "${forms[@]}"; do
+                for system in "${systems[@]}"; do measure "$system" $op "$form"; done
+            done
+        done
+    done
+    echo "$(date +%F), $(nproc) cores, $value_bytes-byte values, median of $rounds rounds of $seconds s"
+    echo "| puts / gets a second | $1 |"
+    echo "| --- | --- | --- | --- |"
+    for system in "${systems[@]}"; do
+        line="| ${title[$system]} |"
+        for form in "${forms[@]}"; do line+=" $(median "$system" put "$form") / $(median "$system" get "$form") |"; done
+        echo "$line"
+    done
 }
 
 is_chosen() { [[ " ${peers[*]} " == *" $1 "* ]]; }
@@ -135,26 +174,21 @@ systems=()
 declare -A title
 is_chosen etcd && etcd_begin && systems+=(etcd) &&
     title[etcd]="etcd $(etcd --version | sed -n 's/etcd Version: //p')"
-is_chosen zookeeper && zookeeper_start && systems+=(zookeeper) &&
+[ -z "$only_mount" ] && is_chosen zookeeper && zookeeper_start && systems+=(zookeeper) &&
     title[zookeeper]="ZooKeeper $(sed -n 's/^Zookeeper version: \([0-9.]*\).*/\1/p' "$work/zookeeper.srvr")"
-is_chosen redis && redis_start && systems+=(redis) &&
+[ -z "$only_mount" ] && is_chosen redis && redis_start && systems+=(redis) &&
     title[redis]="Redis $(redis-server --version | sed 's/.* v=\([^ ]*\).*/\1/'), AOF always, no quorum"
 rgkvfs_start
 systems+=(rgkvfs)
 title[rgkvfs]="rgkvfs $(git -C "$top_srcdir" rev-parse --short HEAD 2>/dev/null)"
 
-for ((round = 0; round < rounds; round++)); do
-    for op in put get; do
-        for form in "${forms[@]}"; do
-            for system in "${systems[@]}"; do measure "$system" $op "${form% *}" "${form#* }"; done
-        done
-    done
-done
-echo "$(date +%F), $(nproc) cores, $value_bytes-byte values, median of $rounds rounds of $seconds s"
-echo "| puts / gets a second | one request at a time | 256 on one connection | 256 connections |"
-echo "| --- | --- | --- | --- |"
-for system in "${systems[@]}"; do
-    line="| ${title[$system]} |"
-    for form in "${forms[@]}"; do line+=" $(median "$system" put "$form") / $(median "$system" get "$form") |"; done
-    echo "$line"
-done
+forms=("1 1" "1 256" "256 1") # Connections, and requests in flight on each.
+[ -n "$only_mount" ] || { table "one request at a time | 256 on one connection | 256 connections" && echo; }
+
+mounts_start
+forms=(1 16 256)
+systems=(${title[etcd]:+etcd_threads} mount uncached_mount)
+title[etcd_threads]=${title[etcd]:-}
+title[mount]="${title[rgkvfs]}, through a mount"
+title[uncached_mount]="${title[rgkvfs]}, through a mount with \`cache=none\`"
+table "1 thread | 16 threads | 256 threads"
