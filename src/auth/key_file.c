@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <unistd.h>
 
 #define CREDENTIAL "rgkvfs.key" /* its name for systemd's LoadCredential= */
@@ -24,14 +25,25 @@ static void print_path(char path[static KEY_PATH_BYTES], const char *dir, const 
         path[0] = 0; /* no file has such a name */
 }
 
+bool key_file_from_variable(char ret_path[static KEY_PATH_BYTES])
+{
+    const char *named = getenv("RGKVFS_KEY");
+    char dir[KEY_PATH_BYTES];
+    if (!named || !named[0])
+        return false;
+    if (named[0] != '/' && getcwd(dir, sizeof(dir)))
+        print_path(ret_path, dir, named);
+    else
+        snprintf(ret_path, KEY_PATH_BYTES, "%s", named);
+    return true;
+}
+
 void key_file_default(char ret_path[static KEY_PATH_BYTES])
 {
-    const char *named = environment("RGKVFS_KEY"), *credentials = environment("CREDENTIALS_DIRECTORY");
+    const char *credentials = environment("CREDENTIALS_DIRECTORY");
     const char *config = environment("XDG_CONFIG_HOME"), *home = environment("HOME");
-    if (named) {
-        snprintf(ret_path, KEY_PATH_BYTES, "%s", named);
+    if (key_file_from_variable(ret_path))
         return;
-    }
     print_path(ret_path, credentials ? credentials : "", CREDENTIAL);
     if (credentials && access(ret_path, F_OK) == 0)
         return;
@@ -46,25 +58,26 @@ void key_file_default(char ret_path[static KEY_PATH_BYTES])
 
 /* ---- reading ---- */
 
-/* systemd grants the service access by an ACL, which shows in the group bits of the mode. */
-static mode_t forbidden_mode(const char *path)
+/* Returns the bits that the file's mode must not have. Container engines pass secrets as read-only mounts with the mode
+ * 444 or 644, which nobody inside can change. A credential may be readable there, but the cluster secret may not.
+ * systemd grants the service access by an ACL, which shows in the group bits of the mode. */
+static mode_t forbidden_mode(const char *path, int fd, bool is_credential)
 {
     const char *credentials = environment("CREDENTIALS_DIRECTORY");
+    struct statvfs fs;
+    if (is_credential && !fstatvfs(fd, &fs) && fs.f_flag & ST_RDONLY)
+        return 0022;
     return credentials && text_starts(path, credentials) ? 0007 : 0077;
 }
 
-static enum rgkv_err check_access(const char *path, int fd, struct buf *why)
+static enum rgkv_err check_owner(const char *path, int fd, struct stat *ret_st, struct buf *why)
 {
-    struct stat st;
-    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))
-        buf_printf(why, "%s is not a file", path);
-    else if (geteuid() != 0 && st.st_uid != geteuid() && st.st_uid != 0)
-        buf_printf(why, "%s belongs to another user (%u), who could change it: chown it", path, (unsigned)st.st_uid);
-    else if (st.st_mode & forbidden_mode(path))
-        buf_printf(why, "%s is open to other users: chmod 600 %s", path, path);
-    else
-        return RGKV_OK;
-    return RGKV_NOT_PERMITTED;
+    if (fstat(fd, ret_st) != 0 || !S_ISREG(ret_st->st_mode))
+        return FAILURE(why, RGKV_NOT_PERMITTED, "%s is not a file", path);
+    if (geteuid() != 0 && ret_st->st_uid != geteuid() && ret_st->st_uid != 0)
+        return FAILURE(why, RGKV_NOT_PERMITTED, "%s belongs to another user (%u), who could change it: chown it", path,
+                       (unsigned)ret_st->st_uid);
+    return RGKV_OK;
 }
 
 static enum rgkv_err read_text(const char *path, int fd, struct key_text *ret_t, struct buf *why)
@@ -94,9 +107,16 @@ enum rgkv_err key_file_read(const char *path, struct key_text *ret_t, struct buf
         buf_printf(why, "%s cannot be read: %s", path, strerror(errno));
         return errno == ENOENT || errno == ENOTDIR || errno == EACCES ? RGKV_NOT_FOUND : RGKV_IO;
     }
-    enum rgkv_err err = check_access(path, fd, why);
+    struct stat st;
+    struct key_text t = {0};
+    enum rgkv_err err = check_owner(path, fd, &st, why);
     if (!err)
-        err = read_text(path, fd, ret_t, why);
+        err = read_text(path, fd, &t, why);
+    if (!err && st.st_mode & forbidden_mode(path, fd, !t.has_cluster && !t.has_before && !t.has_node))
+        err = FAILURE(why, RGKV_NOT_PERMITTED, "%s is open to other users: chmod 600 %s", path, path);
+    if (!err)
+        *ret_t = t;
+    key_text_forget(&t);
     close(fd);
     return err;
 }

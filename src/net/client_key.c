@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "ctrl/metric.h"
+#include "auth/access.h"
 #include "auth/renewal.h"
 #include "net/addr.h"
 
@@ -33,6 +34,15 @@ static void set_trouble(struct client_key *k, struct buf *sentence)
     k->trouble = *sentence;
 }
 
+/* Reads the key file, and applies a renewal of the cluster's key that could not be stored in it. */
+static enum rgkv_err read_file(const struct client_key *k, struct key_text *ret_t, struct buf *why)
+{
+    enum rgkv_err err = key_file_read(k->path, ret_t, why);
+    if (!err && k->is_repinned && memcmp(ret_t->pin, k->repinned.from, ED25519_BYTES) == 0)
+        memcpy(ret_t->pin, k->repinned.to, ED25519_BYTES);
+    return err;
+}
+
 static bool is_adopted(const struct client_key *k, const struct key_text *t)
 {
     return k->identity && memcmp(t, &k->text, sizeof(*t)) == 0;
@@ -58,7 +68,7 @@ static void adopt(struct client_key *k, const struct key_text *now)
 enum rgkv_err client_key_pin(const struct client_key *k, uint8_t ret_pin[ED25519_BYTES], struct buf *why)
 {
     struct key_text t;
-    enum rgkv_err err = key_file_read(k->path, &t, why);
+    enum rgkv_err err = read_file(k, &t, why);
     if (err)
         return err;
     if (t.has_cluster)
@@ -73,7 +83,7 @@ bool client_key_is_replaced(const struct client_key *k)
 {
     struct key_text now;
     struct buf why = {0};
-    bool differs = !key_file_read(k->path, &now, &why) && (k->refusals.unreadable || !is_adopted(k, &now));
+    bool differs = !read_file(k, &now, &why) && (k->refusals.unreadable || !is_adopted(k, &now));
     key_text_forget(&now);
     buf_release(&why);
     return differs;
@@ -84,7 +94,7 @@ static bool identity(void *arg, struct tls_identity **ret_i)
     struct client_key *k = arg;
     struct key_text now;
     struct buf why = {0};
-    enum rgkv_err err = key_file_read(k->path, &now, &why);
+    enum rgkv_err err = read_file(k, &now, &why);
     bool needless = err == RGKV_NOT_FOUND && !k->named && !k->keyed;
     k->refusals.unreadable = err && !needless;
     if (needless) {
@@ -103,13 +113,20 @@ static bool identity(void *arg, struct tls_identity **ret_i)
 
 static bool is_credential(const struct key_text *t) { return t->has_own && !t->has_cluster; }
 
+/* True if the file exists, and an option or RGKVFS_KEY has asked for it. */
+static bool is_requested(const struct client_key *k)
+{
+    char unused[KEY_PATH_BYTES];
+    return k->named ? !access(k->path, F_OK) : key_file_from_variable(unused) && !access(k->path, R_OK);
+}
+
 /* A mount must not gain rights because its file was removed, or because the named file cannot be used. */
 static bool file_has_credential(const struct client_key *k)
 {
     struct key_text now;
     struct buf why = {0};
     enum rgkv_err err = key_file_read(k->path, &now, &why);
-    bool has = !err ? is_credential(&now) : is_credential(&k->text) || (k->named && !access(k->path, F_OK));
+    bool has = !err ? is_credential(&now) : is_credential(&k->text) || is_requested(k);
     key_text_forget(&now);
     buf_release(&why);
     return has;
@@ -183,6 +200,15 @@ static bool file_is_unchanged(const struct client_key *k, struct buf *why)
     return same;
 }
 
+static void archive_repinned(struct archive *a, struct client_key *k)
+{
+    struct bytes both = bytes_of(&k->repinned, k->is_repinned ? sizeof(k->repinned) : 0);
+    both = archive_bytes(a, ARCHIVE_OPTIONAL + 1, both);
+    k->is_repinned = both.len == sizeof(k->repinned);
+    if (k->is_repinned)
+        memmove(&k->repinned, both.data, both.len);
+}
+
 void client_key_archive(struct archive *a, struct client_key *k)
 {
     struct tls_identity *loaded = NULL;
@@ -194,6 +220,7 @@ void client_key_archive(struct archive *a, struct client_key *k)
     archive_text(a, 1, k->path, sizeof(k->path));
     ARCHIVE_NUMBER(a, 2, k->named);
     ARCHIVE_NUMBER(a, 3, k->keyed);
+    archive_repinned(a, k);
     if (archive_number(a, 4, k->identity != NULL) && archive_is_loading(a))
         archive_check(a, identity(k, &loaded) && loaded, "the mount's key file cannot be read any more");
     ARCHIVE_NUMBER(a, 5, k->node_user);
@@ -205,15 +232,16 @@ void client_key_archive(struct archive *a, struct client_key *k)
 
 /* ---- messages from nodes ---- */
 
-/* Stores the cluster's new public key in the file. The mount's own key stays. */
+/* Stores the cluster's new public key in the file, or in memory if the file is read-only. The mount's own key stays. */
 static void take_successor(struct client_key *k, const uint8_t *pin)
 {
     struct key_text t;
     struct buf why = {0};
     if (!key_file_read(k->path, &t, &why) && t.has_pin && memcmp(t.pin, pin, ED25519_BYTES) != 0) {
+        memcpy(k->repinned.from, t.pin, ED25519_BYTES);
+        memcpy(k->repinned.to, pin, ED25519_BYTES);
         memcpy(t.pin, pin, ED25519_BYTES);
-        if (key_file_replace(k->path, &t, &why))
-            set_trouble(k, &why);
+        k->is_repinned = key_file_replace(k->path, &t, &why) != RGKV_OK;
         key_text_forget(&t);
     }
     buf_release(&why);
@@ -246,7 +274,13 @@ void client_key_received(struct client_key *k, const char *addr, const struct co
             snprintf(k->accepted_by, sizeof(k->accepted_by), "%s", addr);
         note_renewal(k, c, m);
     } else if (m->kind == MSG_REFUSED && m->refused.err == RGKV_NOT_PERMITTED && !m->cluster) {
-        buf_printf(&why, "%s", m->refused.why);
+        if (k->text.once)
+            buf_printf(&why,
+                       "this cluster does not know the key: %s is an invite, which works once, and was used, replaced "
+                       "or removed. Invite again; " ACCESS_REUSABLE_ADVICE,
+                       k->path);
+        else
+            buf_printf(&why, "%s", m->refused.why);
         set_trouble(k, &why);
         refusals_add(&k->refusals, addr);
         /* An invite leaves the list during its exchange, whose reply may still come from another node. */
@@ -271,6 +305,11 @@ bool client_key_trouble(struct client_key *k, const char *addr, enum conn_troubl
                    "%s has another cluster key than %s, which %s accepts: copy the key file of the majority to each "
                    "machine that has another",
                    addr, k->path, k->accepted_by);
+    else if (other_key && is_credential(&k->text))
+        buf_printf(&sentence,
+                   "%s has another cluster key than %s: if the cluster secret was replaced, get a new credential from "
+                   "rgkvfs invite",
+                   addr, k->path);
     else if (other_key)
         buf_printf(&sentence,
                    "%s has another cluster key than %s: copy the key file of one of its nodes, and give -o key=FILE",

@@ -29,6 +29,10 @@ struct client_key {
     struct buf trouble;            /* NUL-terminated error message; empty: none */
     struct refusals refusals;
     char accepted_by[ADDR_BYTES_MAX]; /* the last node that has accepted the key, or "" */
+    bool is_repinned; /* the cluster's key was renewed, but the file is read-only and still has the previous one */
+    struct {
+        uint8_t from[ED25519_BYTES], to[ED25519_BYTES];
+    } repinned;
     bool has_accepted;
     uint8_t accepted[ED25519_BYTES]; /* the public half of the last secret or credential that a node has accepted */
 };

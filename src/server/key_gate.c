@@ -64,6 +64,9 @@ static bool refuse(const struct admission *p, enum rgkv_err err, uint32_t txn_li
         snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
                  "the key %s may fill /%.40s up to %llu bytes, and that is full", l->name, l->path,
                  (unsigned long long)l->max_bytes);
+    else if (err == RGKV_NOT_PERMITTED && l->once && !access_is_token(l))
+        snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
+                 "the key is an invite, which a mount must exchange first; " ACCESS_REUSABLE_ADVICE);
     else if (err == RGKV_NOT_PERMITTED && l->right == ACCESS_ADMIN)
         snprintf(no.refused.why + at, sizeof(no.refused.why) - at,
                  "the key %s may not do that: it needs the cluster secret", l->name);

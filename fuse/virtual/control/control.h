@@ -62,15 +62,28 @@ bool control_is_filler(struct bytes typed, bool continued);
 /* Writes that this mount obeys by itself: error, mount/abort. */
 MUST_USE enum rgkv_err control_obey(struct mount *m, enum control_kind kind, struct bytes text, struct buf *why);
 
-/* control_keys.c */
-struct keys_writer {
+/* A write(2) in progress. Its commands run in turn, each as a call of its own. The first failure is the reply, and the
+ * remaining commands are dropped. */
+struct control_write {
+    struct mount *m;
+    fuse_req_t req;
+    uint64_t id;
     struct buf *reasons;        /* reasons.h */
-    struct invite_file *invite; /* NULL for the file `keys`. */
-    void (*ended)(void *file);  /* Called when the write ends. `reasons` and `invite` must live until then. */
+    struct invite_file *invite; /* NULL for all files but `invite`. */
     void *file;
+    void (*run)(struct control_write *w, struct bytes command); /* It calls control_write_begin() once. */
+    void (*ended)(void *file);                                  /* `reasons` and `invite` must live until then. */
 };
+void control_write_start(const struct control_write *w, struct bytes text); /* Copies `w` and the text. */
+/* Begins a command's call, as call_begin() does. The call's `release` must pass `w` to control_write_release(). */
+void *control_write_begin(struct control_write *w, size_t bytes);
+void control_write_release(struct control_write *w); /* `w` may be NULL. */
+/* Ends the call of a command that has succeeded. Begins the next command, or else replies to the write. */
+void control_write_done(struct control_write *w, struct call *c);
+
+/* control_keys.c */
 void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size, off_t off);
-void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text, struct keys_writer writer);
+void control_keys_write(struct control_write *w, struct bytes text);
 
 /* control_status.c. `text` is as for control_locks_read(). */
 void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, uint32_t opener_uid, struct buf *text,
@@ -78,11 +91,11 @@ void control_status_read(struct mount *m, fuse_req_t req, uint64_t id, uint32_t 
 
 /* control_locks.c. `text` is the open file's copy of the list: a read at offset 0 replaces it. */
 void control_locks_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off);
-void control_locks_write(struct mount *m, fuse_req_t req, struct bytes text);
+void control_locks_write(struct control_write *w, struct bytes text);
 
 /* control_volumes.c. `text` is as for control_locks_read(). */
 void control_volumes_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off);
-void control_volumes_write(struct mount *m, fuse_req_t req, struct bytes text, struct buf *reasons); /* reasons.h */
+void control_volumes_write(struct control_write *w, struct bytes text);
 
 /* control_damaged.c. `text` is as for control_locks_read(). */
 void control_damaged_read(struct mount *m, fuse_req_t req, struct buf *text, size_t size, off_t off);

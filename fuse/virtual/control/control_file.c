@@ -41,7 +41,7 @@ struct file_call {
     struct control_file *file;
     size_t size;
     uint64_t off;
-    size_t written;                /* write: what to answer */
+    struct control_write *write;   /* NULL for a read */
     uint64_t looks;                /* settled: how often it was not */
     struct control_written *command; /* a command that waits for nodes' names, or NULL */
 };
@@ -85,6 +85,7 @@ static void file_call_release(struct call *call)
         control_written_release(c->command);
     mem_free(c->command);
     file_let_go(c->file);
+    control_write_release(c->write);
 }
 
 static void note_path(struct call *c, uint64_t id)
@@ -94,14 +95,19 @@ static void note_path(struct call *c, uint64_t id)
     call_path(c, bytes_str(path));
 }
 
-static struct file_call *begin(fuse_req_t req, const char *op, struct control_file *f)
+static struct file_call *attach(struct file_call *c, struct control_file *f)
 {
-    struct file_call *c = call_begin(f->m, req, op, sizeof *c);
-    note_path(&c->call, f->id);
     c->call.release = file_call_release;
     c->file = f;
     f->held++;
     return c;
+}
+
+static struct file_call *begin(fuse_req_t req, const char *op, struct control_file *f)
+{
+    struct file_call *c = call_begin(f->m, req, op, sizeof *c);
+    note_path(&c->call, f->id);
+    return attach(c, f);
 }
 
 /* ---- open, release ---- */
@@ -249,7 +255,7 @@ static void reply_written(struct file_call *c)
 {
     c->file->written = true;
     c->file->ready = kind_of(c->file) == CONTROL_QUERY; /* of the others what was read before is so no more */
-    call_reply_write(&c->call, c->written);
+    control_write_done(c->write, &c->call);
 }
 
 static void ask_text(struct file_call *c);
@@ -306,7 +312,7 @@ static void text_done(struct call *call, const struct client_effect *e)
         return;
     }
     if (e->err) {
-        if (e->err == RGKV_NOT_FOUND && c->written) /* not a name that was looked up: a command that was refused */
+        if (e->err == RGKV_NOT_FOUND && c->write) /* not a name that was looked up: a command that was refused */
             call_record(call, ENOENT, "there is no config with that number: see configs");
         call_reply_err(call, e->err, e->why);
         return;
@@ -314,7 +320,7 @@ static void text_done(struct call *call, const struct client_effect *e)
     buf_clear(&f->text);
     control_put_paths(call->m, e->text, &f->text);
     f->ready = true;
-    if (c->written)
+    if (c->write)
         reply_written(c);
     else
         serve(c);
@@ -508,6 +514,30 @@ static void obey_written(struct file_call *c, struct bytes text)
     buf_release(&why);
 }
 
+static struct file_call *begin_command(struct control_write *w)
+{
+    struct file_call *c = attach(control_write_begin(w, sizeof *c), w->file);
+    c->write = w;
+    return c;
+}
+
+static void run_command(struct control_write *w, struct bytes text)
+{
+    const struct control_file *f = w->file;
+    if (kind_of(f) == CONTROL_KEYS || f->invite)
+        control_keys_write(w, text);
+    else if (kind_of(f) == CONTROL_LOCKS)
+        control_locks_write(w, text);
+    else if (kind_of(f) == CONTROL_VOLUMES)
+        control_volumes_write(w, text);
+    else if (control_row(f->id)->local)
+        obey_written(begin_command(w), text);
+    else if (f->rules.len)
+        send_with_rules(begin_command(w), text);
+    else
+        send_written(begin_command(w), text);
+}
+
 void control_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size, off_t off, struct fuse_file_info *fi)
 {
     struct bytes text = bytes_of(data, size);
@@ -521,27 +551,9 @@ void control_write(fuse_req_t req, fuse_ino_t ino, const char *data, size_t size
         call_reply_write(&begin(req, "ctrl-write", f)->call, text.len);
         return;
     }
-    if (kind_of(f) == CONTROL_KEYS || f->invite) {
-        f->held++;
-        if (f->invite)
-            invite_file_begin_write(f->invite, fuse_req_ctx(req)->pid, fi->flags);
-        control_keys_write(f->m, req, f->id, text, (struct keys_writer){&f->reasons, f->invite, file_let_go, f});
-        return;
-    }
-    if (kind_of(f) == CONTROL_LOCKS) {
-        control_locks_write(f->m, req, text);
-        return;
-    }
-    if (kind_of(f) == CONTROL_VOLUMES) {
-        control_volumes_write(f->m, req, text, &f->reasons);
-        return;
-    }
-    struct file_call *c = begin(req, "ctrl-write", f);
-    c->written = text.len;
-    if (control_row(ino)->local)
-        obey_written(c, text);
-    else if (f->rules.len)
-        send_with_rules(c, text);
-    else
-        send_written(c, text);
+    if (f->invite)
+        invite_file_begin_write(f->invite, fuse_req_ctx(req)->pid, fi->flags);
+    f->held++;
+    control_write_start(&(struct control_write){f->m, req, f->id, &f->reasons, f->invite, f, run_command, file_let_go},
+                        text);
 }

@@ -37,7 +37,7 @@ static const struct help {
     {CONTROL_ACKNOWLEDGE, "discard NUMBER", "deletes the rival copies of shards; status prints the number"},
     {CONTROL_INVITE, "web write projects/web",
      "lets another machine mount that directory: then read its key file here, once. Also `read`, `admin`. "
-     "Scripts use `rgkvfs invite`, which does both"},
+     "With `reusable` at the end, the key file can be copied. Scripts use `rgkvfs invite`, which does both"},
     {CONTROL_KEYS, "remove web", "removes the key with that name; `renew` replaces the key of the cluster"},
     {CONTROL_LOCKS, NULL, "the locks of all mounts: path, range, host, pid, age and mount"},
     {CONTROL_LOCKS, "end MOUNT", "takes all locks and ephemeral files away from that mount or host"},

@@ -1,5 +1,6 @@
 /* /.ctrl/keys lists the mounts' keys, and accepts `remove NAME`, and `renew` for the cluster's own key
- * (auth/renewal.h). A write to /.ctrl/invite adds a key to the list, and makes the key file (invite_file.h).
+ * (auth/renewal.h). A write to /.ctrl/invite adds a key to the list, and makes the key file (invite_file.h). That key
+ * is an invite, or for a reusable credential the final key.
  *
  * The list is a file of the cluster (auth/access.h). A change touches, reads and writes it, and starts again if another
  * mount has changed it meanwhile. */
@@ -10,10 +11,12 @@
 #include "fuse/virtual/control/invite_file.h"
 #include "fuse/virtual/control/reasons.h"
 #include "auth/addr_text.h"
+#include "auth/invite_text.h"
 #include "auth/key_dir.h"
 #include "auth/renewal.h"
 #include "base/quote.h"
 
+#define BLANKS " \t\v\f"
 #define AGAIN_MAX 10u
 #define POLL_MS 200u
 #define REVOKE_POLLS_MAX 75u /* A node reads the list, and reports, once a second. */
@@ -24,9 +27,9 @@ enum change { INVITE, REMOVE, RENEWED };
 
 struct keys_call {
     struct call call;
-    struct keys_writer writer; /* Zero for a read. */
+    struct control_write *write; /* NULL for a read. */
     enum change what;
-    size_t size, written;
+    size_t size;
     uint64_t off;
     struct access_line invited;
     char removed[ACCESS_NAME_BYTES_MAX + 1];
@@ -41,20 +44,7 @@ static void release(struct call *call)
 {
     struct keys_call *c = (struct keys_call *)call;
     key_forget(&c->secret);
-    if (c->writer.invite)
-        invite_file_end_write(c->writer.invite);
-    if (c->writer.ended)
-        c->writer.ended(c->writer.file);
-}
-
-static struct keys_call *begin(struct mount *m, fuse_req_t req, const char *op, uint64_t id)
-{
-    char path[CONTROL_PATH_BYTES_MAX];
-    struct keys_call *c = call_begin(m, req, op, sizeof *c);
-    c->call.release = release;
-    control_print_path(id, path);
-    call_path(&c->call, bytes_str(path));
-    return c;
+    control_write_release(c->write);
 }
 
 static const char *key_file_of(const struct keys_call *c) { return net_client_key_file(c->call.m->client); }
@@ -90,8 +80,11 @@ static void list_read(struct call *call, const struct client_effect *e)
 
 void control_keys_read(struct mount *m, fuse_req_t req, uint64_t id, size_t size, off_t off)
 {
-    struct keys_call *c = begin(m, req, "ctrl-read", id);
+    struct keys_call *c = call_begin(m, req, "ctrl-read", sizeof *c);
     struct kv_request q = access_get();
+    char path[CONTROL_PATH_BYTES_MAX];
+    control_print_path(id, path);
+    call_path(&c->call, bytes_str(path));
     c->size = size;
     c->off = (uint64_t)off;
     call_ask(&c->call, &q, list_read);
@@ -103,7 +96,7 @@ static void touch(struct keys_call *c);
 
 static void refuse(struct keys_call *c, enum rgkv_err err, const char *why)
 {
-    reasons_refuse(c->writer.reasons, &c->call, err, why);
+    reasons_refuse(c->write->reasons, &c->call, err, why);
 }
 
 /* The key file for the invited mount's machine. */
@@ -113,7 +106,7 @@ static bool make_file(struct keys_call *c, struct key_text *t, struct buf *why)
     struct addr_list present = addr_list_of_view(client_view(net_client_engine(c->call.m->client))), at = {0};
     addr_list_add_all(&at, o->controllers, o->n_controllers);
     addr_list_add_all(&at, present.addrs, present.n);
-    *t = (struct key_text){.has_pin = true, .has_own = true, .once = true, .own = c->secret};
+    *t = (struct key_text){.has_pin = true, .has_own = true, .once = c->invited.once, .own = c->secret};
     t->n_at = addr_list_copy(&at, t->at);
     memcpy(t->name, c->invited.name, sizeof t->name);
     memcpy(t->path, c->invited.path, sizeof t->path);
@@ -123,7 +116,7 @@ static bool make_file(struct keys_call *c, struct key_text *t, struct buf *why)
 /* The list has changed by now, so an error of a later step does not fail the write. */
 static void reply_written(struct call *call, const struct client_effect *e)
 {
-    call_reply_write(call, ((struct keys_call *)call)->written);
+    control_write_done(((struct keys_call *)call)->write, call);
 }
 
 static void dir_replied(struct call *call, const struct client_effect *e);
@@ -143,7 +136,7 @@ static void dir_replied(struct call *call, const struct client_effect *e)
     struct keys_call *c = (struct keys_call *)call;
     key_dir_replied(&c->dir, e->err, e->reply);
     if (c->dir.step == KEY_DIR_DONE && !c->dir.err && !c->dir.number)
-        reasons_warn(c->writer.reasons, call,
+        reasons_warn(c->write->reasons, call,
                      "the directory of this invite does not exist: create it before the other machine mounts, "
                      "unless that machine mounts it as a volume");
     find_dir(c);
@@ -155,7 +148,7 @@ static void invite_written(struct keys_call *c)
     struct buf text = {0}, why = {0};
     if (make_file(c, &t, &why)) {
         key_text_print(&t, &text);
-        invite_file_set_key(c->writer.invite, buf_bytes(&text));
+        invite_file_set_key(c->write->invite, buf_bytes(&text));
         explicit_bzero(text.data, text.len);
     }
     key_text_forget(&t);
@@ -334,16 +327,33 @@ static void nodes_known(struct call *call, const struct client_effect *e)
 
 enum keys_word { WORD_REMOVE, WORD_RENEW, WORD_RENEW_END, WORD_UNKNOWN };
 
-static enum keys_word word_of(struct keys_call *c, struct bytes text)
+/* Copies the operand of `remove`, which may be in double quotes. False: no credential can have that name. */
+static bool take_removed(struct keys_call *c, struct bytes word)
 {
-    char word[16] = "", extra[2] = "", line[256] = "";
-    memcpy(line, text.data, MIN(text.len, sizeof line - 1));
-    int words = sscanf(line, "%15s %64s %1s", word, c->removed, extra);
-    if (words == 2 && !strcmp(word, "remove"))
-        return WORD_REMOVE;
-    if (words > 2 || strcmp(word, "renew") != 0)
+    struct buf unquoted = {0};
+    struct bytes rest = word;
+    bool is_quoted = bytes_starts(word, bytes_str("\"")) && quote_take_name(&rest, &unquoted) && !rest.len;
+    struct bytes name = is_quoted ? buf_bytes(&unquoted) : word;
+    bool fits = name.len && name.len < sizeof c->removed && !memchr(name.data, 0, name.len);
+    if (fits)
+        memcpy(c->removed, name.data, name.len);
+    buf_release(&unquoted);
+    return fits;
+}
+
+static bool ends_command(struct bytes word) { return !word.len || word.data[0] == '#'; }
+
+static enum keys_word word_of(struct keys_call *c, struct bytes line)
+{
+    struct bytes verb = bytes_take_word(&line, BLANKS), operand = bytes_take_word(&line, BLANKS);
+    bool is_renew = bytes_eq(verb, bytes_str("renew"));
+    if (ends_command(operand))
+        return is_renew ? WORD_RENEW : WORD_UNKNOWN;
+    if (!ends_command(bytes_take_word(&line, BLANKS)))
         return WORD_UNKNOWN;
-    return words == 1 ? WORD_RENEW : !strcmp(c->removed, "end") ? WORD_RENEW_END : WORD_UNKNOWN;
+    if (bytes_eq(verb, bytes_str("remove")) && take_removed(c, operand))
+        return WORD_REMOVE;
+    return is_renew && bytes_eq(operand, bytes_str("end")) ? WORD_RENEW_END : WORD_UNKNOWN;
 }
 
 static void write_keys(struct keys_call *c, struct bytes text)
@@ -357,11 +367,12 @@ static void write_keys(struct keys_call *c, struct bytes text)
     c->what = word == WORD_REMOVE ? REMOVE : RENEWED;
     if (word == WORD_UNKNOWN)
         refuse(c, RGKV_INVALID,
-               "write remove NAME, renew, or renew end. To make a key for another machine, run rgkvfs invite");
+               "write remove NAME, renew, or renew end, one command on each line. To make a key for another machine, "
+               "run rgkvfs invite");
     else if (err)
         refuse(c, err, (const char *)why.data);
     else if (word == WORD_RENEW)
-        call_reply_write(&c->call, c->written);
+        reply_written(&c->call, NULL);
     else if (word == WORD_RENEW_END)
         ask_metrics(c, nodes_known);
     else
@@ -369,40 +380,68 @@ static void write_keys(struct keys_call *c, struct bytes text)
     buf_release(&why);
 }
 
-static enum rgkv_err parse_invite(struct keys_call *c, struct bytes text, struct buf *why)
+static enum rgkv_err parse_invite(struct keys_call *c, struct bytes text, struct invite *ret_i, struct buf *why)
 {
+    const struct options *o = c->call.m->options;
     struct key_text t;
-    enum rgkv_err err = access_parse_invite(text, &c->invited, why);
+    enum rgkv_err err = invite_parse(text, o->mountpoint, ret_i, why);
+    if (err)
+        return err;
+    /* Such a mount follows its directory through renames, so it does not know the directory's current path. */
+    if (ret_i->names_mountpoint && (o->prefix[0] || o->volume[0]))
+        return FAILURE(why, RGKV_INVALID,
+                       "this mount shows only one directory: write the path from the cluster's root");
     /* A key file names the cluster's public key, which a mount without a key does not know. */
-    if (!err && !make_file(c, &t, why))
-        err = RGKV_NOT_PERMITTED;
-    if (!err) {
-        key_new(&c->secret);
-        key_public(&c->secret, c->invited.key);
-        c->invited.once = true;
-    }
-    return err;
+    if (!make_file(c, &t, why))
+        return RGKV_NOT_PERMITTED;
+    c->invited = ret_i->line;
+    key_new(&c->secret);
+    key_public(&c->secret, c->invited.key);
+    return RGKV_OK;
+}
+
+static void ambiguity_known(struct call *call, const struct client_effect *e)
+{
+    struct keys_call *c = (struct keys_call *)call;
+    if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
+        touch(c);
+    else if (e->err)
+        refuse(c, e->err, e->why);
+    else
+        refuse(c, RGKV_INVALID,
+               "the path is ambiguous, because the cluster has a directory with the path of this mount point: write it "
+               "from the cluster's root, without the first slash");
+}
+
+/* With a mount at /data, the path /data/web could also mean data/web of the cluster, as the list of keys writes it. */
+static void check_ambiguity(struct keys_call *c)
+{
+    const char *mountpoint = c->call.m->options->mountpoint;
+    struct kv_request q = {.op = KV_STAT, .key = bytes_str(mountpoint + strspn(mountpoint, "/"))};
+    call_ask(&c->call, &q, ambiguity_known);
 }
 
 static void write_invite(struct keys_call *c, struct bytes text)
 {
     struct buf why = {0};
-    enum rgkv_err err = parse_invite(c, text, &why);
-    buf_put_u8(&why, 0);
+    struct invite invite;
+    enum rgkv_err err = parse_invite(c, text, &invite, &why);
     if (err)
-        refuse(c, err, (const char *)why.data);
+        refuse(c, err, buf_string(&why));
+    else if (invite.names_mountpoint)
+        check_ambiguity(c);
     else
         touch(c);
     buf_release(&why);
 }
 
-void control_keys_write(struct mount *m, fuse_req_t req, uint64_t id, struct bytes text, struct keys_writer writer)
+void control_keys_write(struct control_write *w, struct bytes text)
 {
-    struct keys_call *c = begin(m, req, "ctrl-write", id);
-    c->writer = writer;
-    c->written = text.len;
-    if (control_row(id)->kind == CONTROL_KEYS)
-        write_keys(c, text);
-    else
+    struct keys_call *c = control_write_begin(w, sizeof *c);
+    c->call.release = release;
+    c->write = w;
+    if (w->invite)
         write_invite(c, text);
+    else
+        write_keys(c, text);
 }

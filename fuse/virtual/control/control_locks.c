@@ -26,7 +26,7 @@ struct locks_call {
         uint64_t offset;
     } read;
     struct {
-        size_t written;
+        struct control_write *write;
         struct buf name;
         uint64_t client;
         uint32_t shard; /* The next one. */
@@ -43,14 +43,7 @@ static void release(struct call *call)
     buf_release(&c->end.name);
     if (c->end.pause)
         later_forget(c->end.pause);
-}
-
-static struct locks_call *begin(struct mount *m, fuse_req_t req, const char *op)
-{
-    struct locks_call *c = call_begin(m, req, op, sizeof *c);
-    c->call.release = release;
-    call_path(&c->call, bytes_str(CONTROL_DIR "/locks"));
-    return c;
+    control_write_release(c->end.write);
 }
 
 /* ---- groups that do not answer ---- */
@@ -182,7 +175,9 @@ static void serve_list(struct locks_call *c)
 
 void control_locks_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off)
 {
-    struct locks_call *c = begin(m, req, "ctrl-read");
+    struct locks_call *c = call_begin(m, req, "ctrl-read", sizeof *c);
+    c->call.release = release;
+    call_path(&c->call, bytes_str(CONTROL_DIR "/locks"));
     c->read.text = text;
     c->read.json = json;
     c->read.size = size;
@@ -228,7 +223,7 @@ static void check_gone(struct locks_call *c)
     if (c->n_silent) {
         refuse_for_silence(c, RGKV_UNKNOWN, "the mount may still have locks there and in the root; others are ended");
     } else if (!has_old_locks(c)) {
-        call_reply_write(&c->call, c->end.written);
+        control_write_done(c->end.write, &c->call);
     } else if (timeout_us && mount_now_us(c->call.m) - c->call.started_us > timeout_us) {
         give_up(&c->call);
     } else {
@@ -280,11 +275,12 @@ static void find_mount(struct locks_call *c)
     buf_release(&why);
 }
 
-void control_locks_write(struct mount *m, fuse_req_t req, struct bytes text)
+void control_locks_write(struct control_write *w, struct bytes text)
 {
-    struct locks_call *c = begin(m, req, "ctrl-write");
+    struct locks_call *c = control_write_begin(w, sizeof *c);
     struct buf why = {0};
-    c->end.written = text.len;
+    c->call.release = release;
+    c->end.write = w;
     enum rgkv_err err = lock_text_parse_end(text, &c->end.name, &why);
     if (err)
         call_refuse(&c->call, err, buf_string(&why));

@@ -5,14 +5,6 @@
 #include "fuse/virtual/control/reasons.h"
 #include "fuse/virtual/control/volume_text.h"
 
-static struct call *begin(struct mount *m, fuse_req_t req, const char *op, size_t bytes, void (*release)(struct call *))
-{
-    struct call *c = call_begin(m, req, op, bytes);
-    c->release = release;
-    call_path(c, bytes_str(CONTROL_DIR "/volumes"));
-    return c;
-}
-
 /* ---- read ---- */
 
 struct read_call {
@@ -102,7 +94,9 @@ static void request_page(struct read_call *c)
 
 void control_volumes_read(struct mount *m, fuse_req_t req, bool json, struct buf *text, size_t size, off_t off)
 {
-    struct read_call *c = read_call_of(begin(m, req, "ctrl-read", sizeof *c, read_release));
+    struct read_call *c = call_begin(m, req, "ctrl-read", sizeof *c);
+    c->call.release = read_release;
+    call_path(&c->call, bytes_str(CONTROL_DIR "/volumes"));
     c->text = text;
     c->json = json;
     c->size = size;
@@ -120,19 +114,23 @@ void control_volumes_read(struct mount *m, fuse_req_t req, bool json, struct buf
 struct end_call {
     struct call call;
     struct buf name;
-    struct buf *reasons; /* The open file's. */
-    size_t written;
+    struct control_write *write;
 };
 
 static struct end_call *end_call_of(struct call *call) { return CONTAINER_OF(call, end_call, call); }
-static void end_release(struct call *call) { buf_release(&end_call_of(call)->name); }
+
+static void end_release(struct call *call)
+{
+    buf_release(&end_call_of(call)->name);
+    control_write_release(end_call_of(call)->write);
+}
 
 static void refuse_name(struct end_call *c, const char *predicate)
 {
     struct buf why = {0};
     quote_name(&why, buf_bytes(&c->name));
     buf_printf(&why, " %s: rgkvfs volume list shows the directories and their owners", predicate);
-    reasons_refuse(c->reasons, &c->call, RGKV_NOT_FOUND, buf_string(&why));
+    reasons_refuse(c->write->reasons, &c->call, RGKV_NOT_FOUND, buf_string(&why));
     buf_release(&why);
 }
 
@@ -144,9 +142,9 @@ static void end_replied(struct call *call, const struct client_effect *e)
     else if (e->err == RGKV_NOT_FOUND || e->err == RGKV_NOT_DIR)
         refuse_name(c, "is no top-level directory");
     else if (e->err)
-        reasons_refuse(c->reasons, call, e->err, e->why);
+        reasons_refuse(c->write->reasons, call, e->err, e->why);
     else
-        call_reply_write(call, c->written);
+        control_write_done(c->write, call);
 }
 
 /* The request has no fence: a lost lock of this mount must not stand in the way of an operator. */
@@ -156,15 +154,15 @@ static void send_end(struct end_call *c)
     call_ask_any(&c->call, &(struct client_request){.kind = CLIENT_KV, .kv = &q}, end_replied);
 }
 
-void control_volumes_write(struct mount *m, fuse_req_t req, struct bytes text, struct buf *reasons)
+void control_volumes_write(struct control_write *w, struct bytes text)
 {
-    struct end_call *c = end_call_of(begin(m, req, "ctrl-write", sizeof *c, end_release));
+    struct end_call *c = control_write_begin(w, sizeof *c);
     struct buf why = {0};
-    c->written = text.len;
-    c->reasons = reasons;
+    c->call.release = end_release;
+    c->write = w;
     enum rgkv_err err = volume_text_parse_end(text, &c->name, &why);
     if (err)
-        reasons_refuse(reasons, &c->call, err, buf_string(&why));
+        reasons_refuse(w->reasons, &c->call, err, buf_string(&why));
     else
         send_end(c);
     buf_release(&why);

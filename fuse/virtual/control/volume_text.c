@@ -78,7 +78,9 @@ static struct bytes without_line_end(struct bytes text)
 enum rgkv_err volume_text_parse_end(struct bytes typed, struct buf *name, struct buf *why)
 {
     struct bytes rest = without_line_end(typed), verb = bytes_take_word(&rest, " ");
-    if (!bytes_eq(verb, bytes_str("end")) || !quote_take_name(&rest, name) || rest.len)
+    bool has_name = bytes_eq(verb, bytes_str("end")) && quote_take_name(&rest, name);
+    struct bytes more = bytes_take_word(&rest, " \t");
+    if (!has_name || (more.len && more.data[0] != '#'))
         return FAILURE(why, RGKV_INVALID, "write one line `end NAME`; NAME is a volume as this file lists it");
     if (!name->len || memchr(name->data, '/', name->len))
         return FAILURE(why, RGKV_INVALID, "a volume is a top-level directory: write its name without a slash");

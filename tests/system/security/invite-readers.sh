@@ -32,8 +32,16 @@ check_status 3 "PATH is required" env -C "$m" "$rgkvfs" invite wide write
 check_status 3 "also before a quota" "$rgkvfs" invite wide write max=1G "$m"
 check_status 3 "an empty variable is no PATH" "$rgkvfs" invite wide write "" "$m"
 check_status 3 "nor is a mount point" "$rgkvfs" invite wide write "$m"
-check "a path on the mount is explained" says "begins at the cluster's root" "$rgkvfs" invite wide write "$m/conf"
+check_status 3 "also with a slash" "$rgkvfs" invite wide write "$m/" "$m"
+mount_start other || exit 1
+check "a path on another mount is explained" \
+    says "begins at the cluster's root" "$rgkvfs" invite wide write "$work/other/new" "$m"
+mount_stop other
 check "none of these made a credential" no_match "^wide " "$m/.ctrl/keys"
+check "a path on the mount" "$rgkvfs" invite whole write "$m/conf" "$m"
+check "names its directory" listed "whole write /conf"
+mkdir -p "$m$m"
+check "unless the cluster has that path, too" says "is ambiguous" "$rgkvfs" invite twofold write "$m/conf" "$m"
 check_status 1 "a name that is taken" "$rgkvfs" invite site admin "$m"
 check "is explained" says "has this name already" "$rgkvfs" invite site admin "$m"
 check "a missing directory is a warning" says "warning: the directory" "$rgkvfs" invite new write missing "$m"

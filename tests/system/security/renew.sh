@@ -30,6 +30,9 @@ echo "web write web" >"$c/invite"
 (umask 77; cat "$c/invite" >"$work/web.key"; cp "$RGKVFS_KEY" "$work/stolen.key")
 "$rgkvfs" "$controllers" "$work/w" -o "key=$work/web.key,timeout=5" && mounted[w]=1
 "$rgkvfs" "$controllers" "$work/t" -o "key=$work/stolen.key,timeout=5" && mounted[t]=1
+(umask 77; "$rgkvfs" invite ci write web reusable "$work/a" >"$work/ci.key")
+mount --bind "$work/ci.key" "$work/ci.key" # This file cannot be replaced.
+mount_start ci "key=$work/ci.key" || exit 1
 check "the thief reads" test -d "$work/t/web"
 appends_start "$work/a/log" 1000000
 appends_start "$work/w/log" 1000000 web
@@ -68,6 +71,13 @@ check "the old key is forgotten" wait_until 5 \
 check "status says nothing more of it" wait_until 5 no_match "key of the cluster" "$c/status"
 progress 20; progress 20 web
 appends_stop; appends_stop web
+check "a mount with a read-only key file follows, too" touch "$work/ci/after"
+check "also through an upgrade" "$rgkvfs" upgrade "$work/ci"
+check "after which it connects again" touch "$work/ci/upgraded"
+mount_stop ci
+umount "$work/ci.key"
+out=$("$rgkvfs" "$controllers" "$work/ci" -o "key=$work/ci.key,timeout=3" 2>&1)
+check "its next start says what to do ($out)" grep -q "get a new credential" <<<"$out"
 check "no append failed" prints_nothing cat "$work/appends.failed" "$work/web.failed"
 check "none was lost or doubled" lines_are "$work/a/log" "$(appends_done)"
 check "nor of the mount with a key of its own" lines_are "$work/a/web/log" "$(appends_done web)"
