@@ -77,7 +77,7 @@ struct remover {
     _exit(registration_remove(&registration) != 0);
 }
 
-/* The pid is -1 if the process cannot be started. */
+/* Both members are -1 if the process cannot be started. */
 static struct remover remover_start(void)
 {
     int ends[2];
@@ -87,16 +87,21 @@ static struct remover remover_start(void)
     if (!pid)
         remove_at_end_of(ends[0]);
     close(ends[0]);
-    return (struct remover){pid, ends[1]};
+    if (pid > 0)
+        return (struct remover){pid, ends[1]};
+    close(ends[1]);
+    return (struct remover){-1, -1};
 }
 
 /* Lets the remover work, and returns true if it has succeeded. A remover in a frozen mount may be unable to exit. */
 static bool remover_finish(struct remover r)
 {
     int status;
+    pid_t ended = 0;
+    if (r.pipe < 0)
+        return false;
     (void)!write(r.pipe, "", 1); /* A poller in a frozen mount still holds the pipe. */
     close(r.pipe);
-    pid_t ended = r.pid < 0 ? -1 : 0;
     for (uint64_t until_us = clock_boot_us() + REMOVAL_S_MAX * 1000000ull; !ended && clock_boot_us() < until_us;)
         if (!(ended = waitpid(r.pid, &status, WNOHANG)))
             usleep(2000);
@@ -156,8 +161,10 @@ int register_command_run(const struct invocation *in)
     }
     struct remover remover = remover_start();
     struct supervised_end end = supervise(&job);
-    if (waitpid(remover.pid, NULL, WNOHANG)) /* It was killed, as all descendants are if the guard dies. */
+    if (remover.pipe >= 0 && waitpid(remover.pid, NULL, WNOHANG)) { /* It is killed if the guard dies. */
+        close(remover.pipe);
         remover = remover_start();
+    }
     if (!remover_finish(remover))
         guard_complain("cannot remove %s now; it will expire", job.path);
     return supervise_exit(end);

@@ -24,7 +24,7 @@ int registration_init(struct registration *r, const char *file, const char *valu
     int number = realpath(dirname(copy), dir) ? mount_path_split(dir, &r->place) : errno;
     mem_free(copy);
     if (!number)
-        number = *name && strcmp(name, ".") && strcmp(name, "..") ? mount_path_append(&r->place, name) : EISDIR;
+        number = !*name || !strcmp(name, ".") || !strcmp(name, "..") ? EISDIR : mount_path_append(&r->place, name);
     if (number) {
         buf_printf(why, "%s", strerror(number));
         return number;
@@ -71,7 +71,7 @@ static int commit(const struct registration *r, struct buf *text, struct buf *wh
     (void)snprintf(path, sizeof path, "%s/.ctrl/txn", r->place.mount);
     buf_printf(text, "commit\n");
     int fd = open(path, O_RDWR | O_CLOEXEC), number = fd < 0 ? errno : 0;
-    for (struct bytes rest = buf_bytes(text); !number && rest.len;) {
+    for (struct bytes rest = buf_bytes(text); fd >= 0 && !number && rest.len;) {
         ssize_t n = write(fd, rest.data, rest.len);
         number = n < 0 ? errno : 0;
         rest = bytes_from(rest, (size_t)MAX(n, 0));
@@ -92,7 +92,7 @@ static int commit(const struct registration *r, struct buf *text, struct buf *wh
 /* Adds the lines that make room for the new file. EEXIST: the name belongs to a permanent file. */
 static int add_takeover(const struct registration *r, struct buf *text)
 {
-    struct registration_text etag, lifetime;
+    struct registration_text etag, lifetime, again;
     int number = read_attribute(r, ETAG_XATTR, &etag);
     if (number == ENOENT) {
         add_line(r, "if", "absent", NULL, text);
@@ -100,9 +100,11 @@ static int add_takeover(const struct registration *r, struct buf *text)
     }
     if (!number && (number = read_attribute(r, LIFETIME_TTL_XATTR, &lifetime)) == ENODATA)
         number = read_attribute(r, LIFETIME_OWNER_XATTR, &lifetime);
-    if (number == ENODATA) /* That is also the reply for a file that has just gone. */
-        return read_attribute(r, ETAG_XATTR, &lifetime) == ENOENT || strcmp(etag.text, lifetime.text) ? ECANCELED
-                                                                                                      : EEXIST;
+    if (number == ENODATA) { /* That is also the reply for a file that has just gone. */
+        number = read_attribute(r, ETAG_XATTR, &again);
+        if (!number)
+            return strcmp(etag.text, again.text) != 0 ? ECANCELED : EEXIST;
+    }
     if (number)
         return number == ENOENT || number == ESTALE ? ECANCELED : number;
     add_line(r, "if", "etag", etag.text, text);
@@ -150,7 +152,7 @@ static int try_confirm(const struct registration *r, const struct registration_t
     struct registration_text token;
     struct buf text = {0};
     int number = read_attribute(r, REGISTRATION_XATTR, &token);
-    if (number || strcmp(token.text, r->token.text))
+    if (number || strcmp(token.text, r->token.text) != 0)
         return number ? number : REGISTRATION_GONE;
     add_line(r, "if", "etag", etag->text, &text);
     add_line(r, "if", "=", r->value, &text);

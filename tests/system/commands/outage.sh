@@ -72,6 +72,7 @@ start_all() {
     printf 'RGKVFS_BACKUP_%s\n' TOOL=tar "REPOSITORY=$work/archive" "MOUNT=$work/$1" >"$1.settings"
     start "$1-restore" 2 "controller could not be reached" restore --config "$1.settings" --all
     start "$1-lock" "1|65|66" "^$|did not answer" lock -n "$m/dir/lock" -- true
+    start "$1-register" 73 "cannot create|did not answer" register "$m/dir/service" up -- true
     start "$1-recover" "1|2" "no node answers|is down" recover "$m"
     start "$1-help" 0 "join" help "$m"
 }

@@ -75,7 +75,7 @@ static void a_file_goes_when_its_ttl_has_passed_since_its_last_change(void **sta
 static void assert_remaining(struct rig *r, const char *seconds)
 {
     assert_int_equal(rig_read(r, attribute(KV_XATTR_GET, "d/f", LIFETIME_REMAINING_XATTR)), RGKV_OK);
-    assert_true(bytes_eq(r->last.reply.data, bytes_str(seconds)));
+    assert_true(bytes_eq(r->reply.data, bytes_str(seconds)));
 }
 
 static void a_renewal_restarts_the_ttl_without_a_change_and_fails_after_the_expiry(void **state)
