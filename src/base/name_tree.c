@@ -17,6 +17,17 @@ void name_tree_remove(struct name_node **root, const struct name_node *n) { trea
 struct name_node *name_tree_from(struct name_node *root, struct bytes name) { return treap_seek(root, name, true); }
 struct name_node *name_tree_after(struct name_node *root, struct bytes name) { return treap_seek(root, name, false); }
 
+struct name_node *name_tree_before(struct name_node *root, struct bytes name)
+{
+    struct name_node *highest = NULL;
+    while (root) {
+        bool is_below = bytes_cmp(name_node_text(root), name) < 0;
+        highest = is_below ? root : highest;
+        root = is_below ? root->higher : root->lower;
+    }
+    return highest;
+}
+
 bool name_tree_each(struct name_node *root, struct bytes after, name_visitor *visit, void *arg)
 {
     for (struct name_node *n = root; n; n = n->higher) {

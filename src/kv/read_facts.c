@@ -9,8 +9,9 @@
 struct fact_walk {
     struct op *op;
     struct buf *out;
-    bool inside;  /* The request may see the inode at `dentry`. */
-    bool spoiled; /* The walk has met something that an open rename has locked. */
+    bool inside;   /* The request may see the inode at `dentry`. */
+    bool spoiled;  /* The walk has met something that an open rename has locked. */
+    bool is_batch; /* The listing is the batch of a KV_GET. */
     struct bytes dentry;
     struct meta meta; /* Of `dentry`. Its inode number is 0 at the root. */
     uint8_t room[KEY_BYTES_MAX];
@@ -110,7 +111,7 @@ static void visit_children(struct fact_walk *w, bool more)
         }
         fact_put(w->out, &f);
     }
-    if (!more || end.name.len)
+    if (!w->is_batch && (!more || end.name.len))
         fact_put(w->out, &end);
 }
 
@@ -118,7 +119,8 @@ static void visit_children(struct fact_walk *w, bool more)
 
 static bool is_name(struct bytes name) { return kv_key_check(name) == RGKV_OK && !memchr(name.data, '/', name.len); }
 
-static void facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply *r)
+/* Appends the facts of a read. False: it has none, because a part of them might be wrong. */
+static bool facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply *r, bool is_batch)
 {
     const struct kv_request *q = o->q;
     struct fact_walk w;
@@ -126,6 +128,8 @@ static void facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply
     w.out = &o->k->recorder->read;
     w.inside = !q->within;
     w.spoiled = false;
+    w.is_batch = is_batch;
+    size_t before = w.out->len;
     w.meta.attr = (struct kv_attr){.type = KV_DIR};
     bool reached = visit_key(&w, q->key);
     if (q->flags & KV_IF_INO && !(q->flags & KV_HERE) && (!reached || w.meta.attr.ino != q->ino))
@@ -134,20 +138,57 @@ static void facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply
         visit_children(&w, r->more);
     if (q->flags & KV_PATH_LOOKUP && !err && reached && is_name(q->list_after))
         visit_name(&w, q->list_after);
-    if (w.spoiled || o->rows->err)
-        buf_clear(w.out);
+    bool is_valid = !w.spoiled && !o->rows->err;
+    w.out->len = is_valid ? w.out->len : before;
+    return is_valid;
+}
+
+/* Runs a read, and records the children that it lists if `notes_children`. */
+static enum rgkv_err read_noting(struct op *o, bool notes_children, struct buf *out, struct kv_reply *r)
+{
+    struct recorder *recorder = o->k->recorder;
+    buf_clear(&recorder->children);
+    recorder->notes_children = notes_children;
+    recorder->values_left = o->q->batch_files;
+    recorder->value_bytes_left = READ_BATCH_BYTES_MAX;
+    enum rgkv_err err = read_execute(o, out, r);
+    recorder->notes_children = false;
+    return err;
+}
+
+/* Appends the batch of a KV_GET, which is the facts of a listing of the key's directory. An unreadable row there drops
+ * only the batch, because the program has not asked for that file. */
+static void batch_collect(const struct op *get)
+{
+    const struct kv_request *q = get->q;
+    const struct kv_request list = {.op = KV_LIST,
+                                    .client = q->client,
+                                    .shard = q->shard,
+                                    .large = q->large,
+                                    .acls = q->acls,
+                                    .follows = q->follows,
+                                    .key = key_parent(q->key),
+                                    .list_after = q->list_after,
+                                    .within = q->within,
+                                    .batch_files = q->batch_files,
+                                    .list.names_max = q->batch_files};
+    struct op o = {.k = get->k, .rows = get->rows, .q = &list};
+    struct buf page = {0};
+    struct kv_reply reply = {0};
+    op_lookup(&o);
+    if (!read_noting(&o, true, &page, &reply))
+        facts_collect(&o, RGKV_OK, &reply, true);
+    kv_take_read_error(o.k);
+    buf_release(&page);
 }
 
 enum rgkv_err read_with_facts(struct op *o, struct buf *out, struct kv_reply *r)
 {
     const struct kv_request *q = o->q;
-    struct recorder *recorder = o->k->recorder;
     bool wanted = q->lease.len && q->key.len && q->op != KV_TIME && !txn_blocks_leases(o->k, q->shard);
-    buf_clear(&recorder->children);
-    recorder->notes_children = wanted && !(q->flags & KV_PATH_LOOKUP);
-    enum rgkv_err err = op_redirect_if_moved(o, read_execute(o, out, r));
-    recorder->notes_children = false;
-    if (wanted && err != RGKV_ELSEWHERE && err != RGKV_INVALID)
-        facts_collect(o, err, r);
+    enum rgkv_err err = op_redirect_if_moved(o, read_noting(o, wanted && !(q->flags & KV_PATH_LOOKUP), out, r));
+    bool has_facts = wanted && err != RGKV_ELSEWHERE && err != RGKV_INVALID && facts_collect(o, err, r, false);
+    if (has_facts && !err && q->op == KV_GET && q->batch_files)
+        batch_collect(o);
     return err;
 }

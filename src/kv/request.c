@@ -107,6 +107,13 @@ static bool hold_fields_fit(const struct kv_request *q)
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
 
+/* The gate checks only the key of a GET. So its batch needs a directory number, which the machine confines itself. */
+static bool batch_fields_fit(const struct kv_request *q)
+{
+    bool of_siblings = q->op == KV_GET && by_number(key_parent(q->key)) && q->list_after.len <= KEY_COMPONENT_BYTES_MAX;
+    return q->batch_files <= READ_BATCH_FILES_MAX && q->lease.len && (q->op == KV_LIST || of_siblings);
+}
+
 /* True if a local read asks for nothing that needs the leader, as leases, snapshots and the list of keys do. */
 static bool local_fields_fit(const struct kv_request *q)
 {
@@ -134,6 +141,8 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
     if ((q->flags & KV_NAMELESS && !kv_by_number(q)) || (kv_is_local_read(q) && !local_fields_fit(q)))
         return RGKV_INVALID;
     if ((q->omits_zeros && q->op != KV_GET) || (q->opened.wall_ns && !kv_changes_contents(q)) || !hold_fields_fit(q))
+        return RGKV_INVALID;
+    if (q->batch_files && !batch_fields_fit(q))
         return RGKV_INVALID;
     if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->length || q->flags & KV_EXTENT))
         return RGKV_INVALID;

@@ -131,6 +131,7 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"lock_grants", c->lock_grants}, {"lock_handovers", c->lock_handovers}, {"lock_losses", c->lock_losses},
         {"fenced_writes", c->fenced_writes}, {"mount_upgrades", c->mount_upgrades}, {"outages", c->outages},
         {"cache_hits", c->cache_hits}, {"kernel_hits", c->kernel_hits}, {"recalls", c->recalls},
+        {"prefetched", c->prefetched},
         {"expired_files", c->expired_files}, {"ephemeral_files", c->ephemeral_files},
         {"snapshots_taken", c->snapshots_taken}, {"snapshots_dropped", c->snapshots_dropped},
         {"snapshots_read", c->snapshots_read}, {"snapshot_files", c->snapshot_files},

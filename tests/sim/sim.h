@@ -607,7 +607,7 @@ struct sim_counts {
     uint64_t mixed_frames; /* Between nodes of different releases. */
     uint64_t probes_guarded, disk_reads_excepted;
     uint64_t lock_grants, lock_handovers, lock_losses, fenced_writes, mount_upgrades;
-    uint64_t cache_hits, kernel_hits, recalls, outages;
+    uint64_t cache_hits, kernel_hits, prefetched, recalls, outages;
     uint64_t snapshots_taken, snapshots_dropped, snapshots_read, snapshot_files;
     uint64_t scoped_snapshots, shards_left_out, dropped_reads;
     uint64_t rollbacks, rollback_kills, marked_snapshots, mark_refusals;

@@ -82,7 +82,7 @@ static bool request_eq(const struct kv_request *a, const struct kv_request *b)
               EQ(list.path_dirs) && EQ(upload.id) && EQ(upload.pieces) && EQ(upload.length) && EQ(upload.hash) && EQ(clone.ino) &&
               EQ(clone.version) && EQ(key2_hint.known) && EQ(key2_hint.shard) && EQ(intent.source) && EQ(intent.number) &&
               EQ(intent.floor) && EQ(intent.outcome) && EQ(intent.redirect) && EQ(target.type) && EQ(target.ino) && EQ(target.size) &&
-              EQ_BYTES(fence) && EQ_BYTES(lease);
+              EQ_BYTES(fence) && EQ_BYTES(lease) && EQ(batch_files);
     for (unsigned i = 0; eq && i < a->n_ranges; i++)
         eq = EQ(ranges[i].offset) && EQ(ranges[i].len);
     return eq;

@@ -113,10 +113,16 @@ static void take_page(struct intake *in, struct cached_dir *dir, const struct fa
     dir->complete |= f->kind == FACT_LAST_PAGE;
     if (bytes_cmp(f->name, buf_bytes(&dir->listed_to)) > 0)
         buf_set(&dir->listed_to, f->name);
+    batches_note_listing(dir);
 }
 
 static void take_fact(struct intake *in, const struct fact *f)
 {
+    if (f->kind == FACT_VALUE) {
+        if (f->key && f->key == in->last_inode)
+            batches_take_value(in->k, in->q, entry_find(in->k, f->key), f->value);
+        return;
+    }
     bool taken = may_take(in, f->key);
     if (f->kind == FACT_ATTR)
         in->last_inode = taken ? f->key : 0;
@@ -144,6 +150,7 @@ static void take_contents(struct intake *in)
         return;
     if (kv_is_local_read(q) && e->attr.size > in->k->options.bytes_max && r->data.len >= STREAMED_BYTES_MIN)
         return;
+    e->is_prefetched = false; /* The batch of a KV_GET may include its own file. */
     if (q->op == KV_GET && !(q->flags & KV_EXTENT))
         pages_store(in->k, e, q->offset, r->data, false);
     else if (q->op == KV_PUT || q->op == KV_SYMLINK)
@@ -187,6 +194,7 @@ void cache_finish(struct cache *k, struct cache_ticket *t, const struct kv_reque
         return;
     if (t->change)
         DL_DELETE(k->changes, t);
+    batches_finish(k, t);
     if (reply)
         take_facts(&in);
     for (unsigned i = 0; i < t->lease.n_suspended; i++) {

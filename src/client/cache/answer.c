@@ -100,8 +100,10 @@ static bool answer(struct cache *k, const struct kv_request *q, uint64_t now_us,
     if (!e)
         return false;
     e->stream->used_us = now_us;
-    if (q->op == KV_GET)
+    if (q->op == KV_GET) {
+        batches_note_hit(k, e, now_us);
         return answer_get(k, e, q, data, r);
+    }
     if (q->op == KV_LIST)
         return answer_list(k, e, q, now_us, data, r);
     if (q->op != KV_STAT)

@@ -54,6 +54,8 @@ struct cached_dir {
     struct name_node *order; /* The names that are not absent. */
     bool complete;           /* A name that is not in `names` is absent. */
     struct buf listed_to;    /* The same holds up to this name. */
+    uint32_t n_misses;       /* Of the values of its small files. */
+    uint32_t allowance;      /* The names that batches may still cover without credit (batches.c). */
 };
 
 /* All that is known under one lease key. Only the pages outlive the lease, because a version never changes. */
@@ -63,6 +65,7 @@ struct cache_entry {
     struct cache_stream *stream; /* NULL: it is not leased. */
     uint64_t generation;
     uint32_t shard;
+    bool is_prefetched;  /* A batch has brought its value, and no program has read it since. */
     struct kv_attr attr; /* Type 0: not known. */
     struct cached_dir dir;
     struct cached_xattr *xattrs;
@@ -83,6 +86,14 @@ struct losses { /* For client_take_lease_losses. */
     bool all; /* A stream has lost its leases, or `inos` was full. */
 };
 
+struct batches {
+    uint64_t credit, earned_us; /* The names that batches may cover, and when the credit last grew. */
+    uint64_t dir_in_flight;     /* Of the newest batch of a KV_GET, until its reply. */
+    uint64_t run_dir;           /* The last misses were of ascending names in this directory. */
+    unsigned run_length;
+    struct buf run_name; /* Of the last miss. */
+};
+
 struct cache {
     struct cache_options options;
     struct cache_stats stats;
@@ -92,6 +103,7 @@ struct cache {
     struct page_cache pages;
     struct cache_stream *streams;
     struct losses losses;
+    struct batches batches;
 
     uint64_t time; /* Logical. */
     struct suspension suspensions[SUSPENSION_SLOTS];
@@ -130,6 +142,7 @@ void entries_evict(struct cache *k); /* Down to the limit. */
 
 void entry_set_attr(struct cache *k, struct cache_entry *e, const struct kv_attr *a);
 void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, uint64_t ino);
+bool entry_has_listed(const struct cache_entry *e, struct bytes name); /* A listing has covered this name. */
 bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_ino); /* False: not known. */
 const struct cached_xattr *entry_xattr(const struct cache_entry *e, struct bytes name);
 void entry_set_xattr(struct cache *k, struct cache_entry *e, struct bytes name, enum rgkv_err err, struct bytes value);
@@ -146,6 +159,13 @@ struct resolved {
 struct resolved cache_resolve_key(struct cache *k, struct bytes key);
 struct resolved cache_resolve(struct cache *k, const struct kv_request *q);  /* The file that the request is for. */
 uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e); /* 0: NULL, not leased, or suspended. */
+
+/* ---- batches.c ---- */
+void batches_note_listing(struct cached_dir *dir); /* After each page. */
+void batches_note_hit(struct cache *k, struct cache_entry *e, uint64_t now_us);
+/* Stores a FACT_VALUE of the reply to `q`, whose FACT_ATTR is in the entry. */
+void batches_take_value(struct cache *k, const struct kv_request *q, struct cache_entry *e, struct bytes value);
+void batches_finish(struct cache *k, const struct cache_ticket *t);
 
 /* ---- streams.c ---- */
 struct cache_stream *cache_stream_find(const struct cache *k, uint64_t gid);

@@ -32,6 +32,7 @@ MUST_USE bool client_take_lease_losses(struct client *c, uint64_t now_us, const 
 struct cache_stats {
     uint64_t bytes, entries;                             /* Now. */
     uint64_t hits, misses, recalls, renewals, evictions; /* So far. */
+    uint64_t prefetched;                                 /* The values that batches have added so far. */
 };
 void client_cache_stats(const struct client *c, struct cache_stats *ret_s);
 

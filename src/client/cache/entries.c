@@ -93,7 +93,7 @@ static void name_drop(struct cache *k, struct cache_entry *e, struct cached_name
     k->stats.bytes -= e->dir.names ? 0 : NAME_TABLE_BYTES;
 }
 
-static bool is_listed(const struct cache_entry *e, struct bytes name)
+bool entry_has_listed(const struct cache_entry *e, struct bytes name)
 {
     return e->dir.complete || bytes_cmp(name, buf_bytes(&e->dir.listed_to)) <= 0;
 }
@@ -113,7 +113,7 @@ void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, u
     struct cached_name *n = name_find(e, name);
     if (n && n->ino && !ino)
         name_tree_remove(&e->dir.order, &n->in_order);
-    if (!ino && is_listed(e, name)) {
+    if (!ino && entry_has_listed(e, name)) {
         if (n)
             name_drop(k, e, n);
         return;
@@ -129,7 +129,7 @@ bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_in
 {
     const struct cached_name *n = name_find(e, name);
     *ret_ino = n ? n->ino : 0;
-    return n || is_listed(e, name);
+    return n || entry_has_listed(e, name);
 }
 
 /* ---- entries ---- */

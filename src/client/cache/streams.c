@@ -38,6 +38,7 @@ void cache_free(struct cache *k)
         mem_free(s);
     }
     buf_release(&k->suspended);
+    buf_release(&k->batches.run_name);
     mem_free(k);
 }
 

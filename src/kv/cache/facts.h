@@ -8,7 +8,10 @@
 /* The facts of the last kv_read or kv_read_now, valid until the next one. They are empty unless the request had
  * `lease`. All of them are about the request's shard, and a directory's FACT_ATTR precedes the facts of its names.
  * A KV_PATH_LOOKUP has the facts of the name `list_after`, and no page. A read that meets a name which an open rename
- * to another shard has locked has no facts. */
+ * to another shard has locked has no facts.
+ *
+ * With `batch_files`, the first children of a KV_LIST also have a FACT_VALUE, if their meta row holds the whole value.
+ * A KV_GET then adds such facts for the names after `list_after` in its key's directory, but no page. */
 struct bytes kv_read_facts(const struct kv *k);
 
 void kv_report_changes(struct kv *k, bool on); /* It is off at first, and then costs nothing. */

@@ -26,6 +26,9 @@
 
 #define FACTS_BYTES_MAX (2u << 20)
 #define SUSPENDED_KEYS_MAX 5u
+/* The limits of one batch (kv_request.batch_files). The bytes are those of its values. */
+#define READ_BATCH_FILES_MAX 1024u
+#define READ_BATCH_BYTES_MAX (512u << 10)
 
 /* No inode number is this small, but two names may share a key. */
 static inline uint64_t lease_key_of_root_name(struct bytes name) { return hash64(name) >> 14 | 1; }
@@ -52,13 +55,14 @@ enum fact_kind {
     FACT_LAST_PAGE, /* The same, up to the directory's end. A change reports it for a new directory. */
     FACT_GONE,      /* Of a change: the inode `key` is no longer in this shard, or is about to leave it. */
     FACT_UNCHANGED, /* Of a change: it has left the suspended lease `key` alone. */
+    FACT_VALUE,     /* Of a batch: `value` is the whole value of the file in the FACT_ATTR right before it. */
 };
 
 struct fact {
     enum fact_kind kind;
     uint64_t key;
     struct kv_attr attr;
-    struct bytes name; /* Borrowed. */
+    struct bytes name, value; /* Borrowed. */
     uint64_t ino;
 };
 void fact_put(struct buf *out, const struct fact *f);

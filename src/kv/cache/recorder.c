@@ -92,10 +92,15 @@ struct change_facts kv_change_facts(const struct kv *k)
 
 /* ---- a read ---- */
 
-void recorder_child(struct recorder *r, struct bytes name, const struct kv_attr *attr)
+void recorder_child(struct recorder *r, struct bytes name, const struct kv_attr *attr, struct bytes value)
 {
     fact_put(&r->children, &(struct fact){.kind = FACT_NAME, .name = name, .ino = attr->ino});
     attr_fact_put(&r->children, attr);
+    if (!value.len || !r->values_left || value.len > r->value_bytes_left)
+        return;
+    fact_put(&r->children, &(struct fact){.kind = FACT_VALUE, .key = attr->ino, .value = value});
+    r->values_left--;
+    r->value_bytes_left -= value.len;
 }
 
 struct bytes kv_read_facts(const struct kv *k) { return buf_bytes(&k->recorder->read); }

@@ -64,14 +64,19 @@ static void attr_of_alias(struct op *o, struct kv_attr *a)
 static void child_note(struct op *o, const struct listing *l)
 {
     struct meta m;
+    uint8_t room[KEY_BYTES_MAX];
+    struct bytes dentry;
     if (!o->k->recorder->notes_children)
         return;
     if (!meta_decode(l->value, &m)) {
         o->rows->err = RGKV_DAMAGED;
         return;
     }
-    struct kv_attr attr = kv_attr_for(o->q, link_attr(o, &m));
-    recorder_child(o->k->recorder, l->name, &attr);
+    if (!link_follow(o, room, &dentry, &m))
+        return;
+    struct kv_attr attr = kv_attr_for(o->q, m.attr);
+    bool is_inline = attr.type != KV_DIR && m.tail_len == attr.size;
+    recorder_child(o->k->recorder, l->name, &attr, is_inline ? meta_tail(&m) : BYTES_EMPTY);
 }
 
 /* False: the page is full. */

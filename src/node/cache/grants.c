@@ -144,6 +144,8 @@ struct bytes grants_for_read(struct node *n, struct replica *r, const struct kv_
             continue;
         if (f.kind == FACT_ATTR && is_held_by_other(r, q, f.key))
             continue;
+        if (f.kind == FACT_VALUE && holds_find(r, q->shard, f.key).number) /* The value may be unfinished. */
+            continue;
         streams_add_lease(r, &c->stream, q->shard, f.key)->value = 0;
         buf_put(out, encoded);
     }

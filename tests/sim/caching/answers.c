@@ -35,7 +35,8 @@ static void query_add(struct tree *t, struct query query)
 
 struct tree *tree_new(struct sim *s)
 {
-    static const char *const names[PATHS] = {"a", "b", "a/s", "a/t", "a/x", "a/y", "a/s/x", "a/t/x", "b/x", "x", "y"};
+    static const char *const names[PATHS] = {"a",     "b",   "a/s", "a/t", "a/x", "a/y", "a/s/x",
+                                             "a/t/x", "b/x", "b/p", "b/q", "b/r", "x",   "y"};
     struct tree *t = mem_zalloc(sizeof(*t));
     t->number = s->readers->trees ? s->readers->trees->number + 1 : (unsigned)sim_between(s, "first tree", 0, 999);
     for (enum path path = 0; path < PATHS; path++) {
@@ -58,8 +59,9 @@ void tree_free(struct tree *t)
 
 struct kv_request query_request(const struct query *q)
 {
+    const char *in_b = q->op == KV_GET ? q->tree->keys_in_b[q->path] : "";
     return (struct kv_request){.op = q->op,
-                               .key = bytes_str(q->tree->paths[q->path]),
+                               .key = bytes_str(*in_b ? in_b : q->tree->paths[q->path]),
                                .xattr_name = q->op == KV_XATTR_GET ? bytes_str("user.x") : BYTES_EMPTY,
                                .flags = q->ino ? KV_IF_INO | KV_MUST_EXIST : 0,
                                .ino = q->ino,
@@ -67,7 +69,7 @@ struct kv_request query_request(const struct query *q)
                                .length = q->op != KV_GET ? 0
                                          : q->offset     ? PART_BYTES
                                                          : DATA_BYTES_MAX,
-                               .hints.may_be_overtaken = true};
+                               .hints.may_be_overtaken = !*in_b}; /* A local read has no batch. */
 }
 
 static uint64_t attr_hash(const struct kv_attr *a, uint64_t seed)
@@ -132,6 +134,9 @@ static void note_created(struct tree *t, const struct kv_request *q, const struc
             return;
     if (q->op == KV_MKDIR && path < PATH_S)
         t->dir_inos[path] = attr->ino;
+    for (enum path file = PATH_BX; q->op == KV_MKDIR && path == PATH_B && path_is_in_b(file); file++)
+        snprintf(t->keys_in_b[file], PATH_BYTES, "/%016llx%s", (unsigned long long)attr->ino,
+                 strrchr(t->paths[file], '/'));
     if (q->op != KV_PUT || q->ino || path == PATHS || !was_absent(t, path))
         return;
     struct query query = {.op = KV_STAT, .path = path, .ino = attr->ino, .shard = q->shard};

@@ -11,10 +11,27 @@
 #define PATH_BYTES 24u
 
 /* The paths of a tree: the top-level directories a and b, a/s and a/t, and the files a/x, a/y, a/s/x, a/t/x and b/x.
- * The last two files are in the root. */
-enum path { PATH_A, PATH_B, PATH_S, PATH_T, PATH_AX, PATH_AY, PATH_SX, PATH_TX, PATH_BX, PATH_X, PATH_Y, PATHS };
+ * b has three more files, so that reads there bring batches. The last two files are in the root. */
+enum path {
+    PATH_A,
+    PATH_B,
+    PATH_S,
+    PATH_T,
+    PATH_AX,
+    PATH_AY,
+    PATH_SX,
+    PATH_TX,
+    PATH_BX,
+    PATH_BP,
+    PATH_BQ,
+    PATH_BR,
+    PATH_X,
+    PATH_Y,
+    PATHS
+};
+static inline bool path_is_in_b(enum path path) { return path >= PATH_BX && path <= PATH_BR; }
 #define PATH_FIRST_FILE PATH_AX
-#define QUERIES_MAX (4 * PATHS + 32)
+#define QUERIES_MAX (4 * PATHS + 36)
 
 /* An *image* is a file that is large enough to become an extent, and that is read and patched in *parts*. A part does
  * not begin a page, so no cache keeps it, and each read of it needs a replica or a disk. */
@@ -54,9 +71,11 @@ struct query {
 struct tree {
     unsigned number;
     char paths[PATHS][PATH_BYTES];
+    char keys_in_b[PATHS][PATH_BYTES]; /* By the number of b, as a mount sends them. Empty until b is made. */
     uint64_t dir_inos[PATH_S]; /* 0: the directory is not made yet. */
     struct query queries[QUERIES_MAX];
     unsigned n_queries;
+    unsigned scan_steps[READERS_MAX]; /* That each reader has taken. */
     struct tree *next; /* The older one. */
 };
 
@@ -95,7 +114,7 @@ struct sim_reader {
     struct access *reads; /* In flight. */
     unsigned n_reads, n_changes;
     enum rgkv_err change_err; /* Of the last change. */
-    uint64_t hits, local_reads;
+    uint64_t hits, local_reads, prefetched;
     struct kernel_recall *recalls;
     uint64_t recall_us;   /* The longest time that the kernel takes for one. */
     struct query *polled; /* A scenario's reader repeats this query. NULL: it does not. */

@@ -68,7 +68,7 @@ static void kernel_keep(struct sim_reader *r, struct query *q, uint64_t hash, co
 {
     const struct client *engine = r->caller->client;
     bool is_in_root = q->path < PATH_S || q->path >= PATH_X;
-    uint64_t dir = is_in_root ? 0 : q->tree->dir_inos[q->path == PATH_BX ? PATH_B : PATH_A];
+    uint64_t dir = is_in_root ? 0 : q->tree->dir_inos[path_is_in_b(q->path) ? PATH_B : PATH_A];
     if (!q->ino && (q->path == PATH_SX || q->path == PATH_TX))
         return;
     uint64_t until_us = client_attr_leased_until_us(engine, attr->ino, attr->version);
@@ -156,8 +156,17 @@ void reader_read(struct sim_reader *r, struct query *q)
     read_free(r, read);
 }
 
+static void count_prefetched(struct sim_reader *r)
+{
+    struct cache_stats stats;
+    client_cache_stats(r->caller->client, &stats);
+    r->sim->counts.prefetched += stats.prefetched - r->prefetched;
+    r->prefetched = stats.prefetched;
+}
+
 static void read_ended(struct sim_reader *r, struct access *read, const struct client_effect *e)
 {
+    count_prefetched(r);
     bool is_answer = e->reply && e->err != RGKV_UNREACHABLE && e->err != RGKV_NO_GROUP;
     if (is_answer) {
         uint64_t hash = answer_hash(read->query, e->err, e->reply);

@@ -471,6 +471,42 @@ static void extents_are_patched(struct sim *s)
     end(c);
 }
 
+/* ---- batches ---- */
+
+static void read_once(struct sim_reader *r, struct query *q)
+{
+    if (r->sim->failed)
+        return;
+    reader_read(r, q);
+    pass(r->sim, PROMPT_MS);
+}
+
+/* The second miss in a listed directory brings the other values. One of them changes before it is read, perhaps while
+ * the batch is on its way. */
+static void prefetched_file_changes(struct sim *s)
+{
+    static const enum kv_op changes[] = {KV_PUT, KV_APPEND, KV_PATCH, KV_DELETE};
+    struct cast c = begin_cold(s, draw(s, 2));
+    change(&c, c.writer, (struct edit){KV_MKDIR, PATH_B}, 5000);
+    for (enum path path = PATH_BX; path_is_in_b(path); path++)
+        change(&c, c.writer, (struct edit){KV_PUT, path}, PROMPT_MS);
+    for (unsigned i = 0; i < 10; i++)
+        read_once(c.reader, query_of(c.tree, KV_LIST, PATH_B));
+    read_once(c.reader, query_of(c.tree, KV_GET, PATH_BP));
+    bool races = draw(s, 2);
+    if (races)
+        reader_read(c.reader, query_of(c.tree, KV_GET, PATH_BQ));
+    else
+        read_once(c.reader, query_of(c.tree, KV_GET, PATH_BQ));
+    check(s, races || c.reader->prefetched == 2, "the batch brings the other two values");
+    if (draw(s, 2))
+        cut_off(&c);
+    poll_begin(c.observer, query_of(c.tree, KV_GET, PATH_BR));
+    change(&c, c.writer, (struct edit){changes[draw(s, ARRAY_LEN(changes))], PATH_BR}, SILENT_READER_MS);
+    poll_begin(c.reader, query_of(c.tree, KV_GET, PATH_BR));
+    end(&c);
+}
+
 const struct scenario scenarios_caching[] = {
     {"D1", "A healthy reader delays neither a writer nor, once it is gone, a new leader", 9, -1, SCRIPT(healthy_reader),
      true, true},
@@ -496,5 +532,6 @@ const struct scenario scenarios_caching[] = {
     {"D17", "A follower that lags only costs time", 9, -1, SCRIPT(follower_is_behind), true, true},
     {"D18", "Extent reads follow each change", 9, 2000, SCRIPT(extents_are_patched), .caches = true,
      .has_extents = true},
+    {"D19", "A prefetched value follows each change", 9, -1, SCRIPT(prefetched_file_changes), true, true},
     {0},
 };

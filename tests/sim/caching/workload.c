@@ -6,7 +6,7 @@
 #define POLL_GAP_US 1000u
 #define READS_MAX 3u     /* In flight, of one reader. */
 #define PATCHES_MAX 3u   /* That a reader sends beside another one. */
-#define TREE_CHANGES 14u /* With those that build it. */
+#define TREE_CHANGES 18u /* With those that build it. */
 #define OUTAGE_GAP_US 2000000u
 #define OUTAGE_US 2500000u
 #define CALM_US 8000000u
@@ -57,7 +57,8 @@ static void event_later(struct sim *s, uint64_t delay_us, enum readers_event wha
 static const struct edit building[] = {{KV_MKDIR, PATH_A}, {KV_MKDIR, PATH_B},
                                        {KV_MKDIR, PATH_S}, {KV_PUT, PATH_AX, .is_image = true},
                                        {KV_PUT, PATH_SX},  {KV_PUT, PATH_BX},
-                                       {KV_PUT, PATH_X}};
+                                       {KV_PUT, PATH_BP},  {KV_PUT, PATH_BQ},
+                                       {KV_PUT, PATH_BR},  {KV_PUT, PATH_X}};
 
 /* Prefers the parts of an image, because most local reads are theirs. */
 static struct query *draw_query(struct sim *s, struct tree *t)
@@ -68,6 +69,20 @@ static struct query *draw_query(struct sim *s, struct tree *t)
     return q;
 }
 
+/* A reader begins each tree with a scan of b, as grep does it: a listing, and then each file. NULL: that is over. */
+static struct query *scan_query(struct sim_reader *r, struct tree *t)
+{
+    static const enum path steps[] = {PATH_B, PATH_BR, PATH_BP, PATH_BX, PATH_BQ};
+    unsigned *n_steps = &t->scan_steps[r->index];
+    if (*n_steps == ARRAY_LEN(steps))
+        return NULL;
+    struct query *q = t->queries;
+    while (q->path != steps[*n_steps] || (q->op != KV_LIST && q->op != KV_GET))
+        q++;
+    *n_steps += !r->n_reads;
+    return q;
+}
+
 /* A tree that is being built is not read, so that its inodes get leases afterwards. */
 static void read_something(struct sim_reader *r)
 {
@@ -75,8 +90,10 @@ static void read_something(struct sim_reader *r)
     struct tree *t = s->readers->trees;
     if (s->readers->tree_changes <= ARRAY_LEN(building) || draw(s, 16) == 0)
         t = t->next;
-    if (t && r->n_reads < READS_MAX && client_view(r->caller->client))
-        reader_read(r, draw_query(s, t));
+    if (!t || r->n_reads >= READS_MAX || !client_view(r->caller->client))
+        return;
+    struct query *q = scan_query(r, t);
+    reader_read(r, q ? q : draw_query(s, t));
 }
 
 static enum path draw_file(struct sim *s) { return PATH_FIRST_FILE + (enum path)draw(s, PATHS - PATH_FIRST_FILE); }

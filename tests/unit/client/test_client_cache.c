@@ -510,6 +510,122 @@ static void a_renewal_does_not_wait_for_the_request_that_looks_for_the_leader(vo
     fake_free(f);
 }
 
+/* ---- batches ---- */
+
+#define N_FILES 1000u
+
+static const char *file_name(unsigned i)
+{
+    static char name[8];
+    snprintf(name, sizeof(name), "%04u", i % 10000);
+    return name;
+}
+
+static struct kv_attr small_attr(unsigned i)
+{
+    return (struct kv_attr){.type = KV_FILE, .ino = FILE_INO + i, .version = 1, .base = 1, .size = 4};
+}
+
+static void small_facts(struct rig *r, unsigned i, bool has_value)
+{
+    name_fact(r, file_name(i), FILE_INO + i);
+    attr_fact(r, small_attr(i));
+    if (has_value)
+        fact(r, (struct fact){.kind = FACT_VALUE, .key = FILE_INO + i, .value = bytes_str(file_name(i))});
+}
+
+static void list_small_files(struct rig *r)
+{
+    cache_configure(r->k, &(struct cache_options){.bytes_max = 64 << 20});
+    struct flight *f = begin(r, named(KV_LIST, DIR_KEY));
+    for (unsigned i = 0; i < N_FILES; i++)
+        small_facts(r, i, false);
+    fact(r, (struct fact){.kind = FACT_LAST_PAGE, .key = DIR});
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
+}
+
+/* Reads a file as an open does. Returns the size of the batch that the leader has answered, or -1 for a hit. */
+static int read_small(struct rig *r, unsigned i)
+{
+    char key[32];
+    snprintf(key, sizeof(key), DIR_KEY "/%s", file_name(i));
+    struct kv_request q = of_file(KV_GET, 0, PAGE);
+    q.key = bytes_str(key);
+    q.ino += i;
+    if (answer(r, q) == RGKV_OK) {
+        assert_true(bytes_eq(r->reply.data, bytes_str(file_name(i))));
+        return -1;
+    }
+    struct flight *f = begin(r, q);
+    struct kv_request repeated = q;
+    cache_add_batch(r->k, &f->ticket, r->now_us, &q);
+    cache_add_batch(r->k, &f->ticket, r->now_us, &repeated);
+    assert_int_equal(repeated.batch_files, 0);
+    small_facts(r, i, false);
+    for (unsigned next = 0, n = 0; next < N_FILES && n < q.batch_files; next++)
+        if (bytes_cmp(bytes_str(file_name(next)), q.list_after) > 0 && ++n)
+            small_facts(r, next, true);
+    finish(r, f, small_attr(i), bytes_str(file_name(i)));
+    return (int)q.batch_files;
+}
+
+static void a_listed_directory_is_fetched_once_in_any_order(void **state)
+{
+    static const unsigned strides[] = {1, N_FILES - 1, 383};
+    ARRAY_FOR_EACH(const unsigned, stride, strides, ARRAY_LEN(strides)) {
+        teardown(state);
+        setup(state);
+        struct rig *r = *state;
+        unsigned n_misses = 0, n_fetched = 0;
+        list_small_files(r);
+        for (unsigned i = 0; i < N_FILES; i++) {
+            int batch = read_small(r, i * *stride % N_FILES);
+            assert_true(i >= 7 || batch == 0);
+            n_misses += batch >= 0;
+            n_fetched += (unsigned)MAX(batch, 0);
+        }
+        assert_true(n_misses <= 12 && n_fetched <= N_FILES);
+    }
+}
+
+static uint64_t listing_batch(struct rig *r)
+{
+    struct flight *f = begin(r, named(KV_LIST, DIR_KEY));
+    struct kv_request copy = f->q;
+    cache_add_batch(r->k, &f->ticket, r->now_us, &copy);
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
+    return copy.batch_files;
+}
+
+static void a_listing_asks_for_values_only_while_prefetched_ones_are_read(void **state)
+{
+    struct rig *r = *state;
+    list_small_files(r);
+    assert_int_equal(listing_batch(r), 0);
+    for (unsigned i = 0; i < N_FILES; i++)
+        read_small(r, i);
+    assert_int_equal(listing_batch(r), READ_BATCH_FILES_MAX);
+    cache_configure(r->k, &(struct cache_options){.bytes_max = 1 << 20});
+    assert_in_range(listing_batch(r), 1, (1 << 20) / 4 / PAGE);
+    r->now_us += 2000000;
+    assert_int_equal(listing_batch(r), 0);
+}
+
+static void a_value_is_taken_only_together_with_its_attributes(void **state)
+{
+    struct rig *r = *state;
+    list_small_files(r);
+    struct flight *f = begin(r, named(KV_LIST, DIR_KEY));
+    attr_fact(r, small_attr(1));
+    fact(r, (struct fact){.kind = FACT_VALUE, .key = FILE_INO + 2, .value = bytes_str("none")});
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
+    f = begin(r, named(KV_LIST, DIR_KEY));
+    small_facts(r, 3, true);
+    recall_file(r);
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
+    assert_true(read_small(r, 2) == 0 && read_small(r, 3) == 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -527,6 +643,9 @@ int main(void)
         TEST(a_listing_is_complete_after_its_last_page_and_follows_own_changes),
         TEST(a_page_begins_anywhere_after_a_short_search_while_names_come_and_go),
         TEST(memory_is_bounded_and_what_is_used_stays),
+        TEST(a_listed_directory_is_fetched_once_in_any_order),
+        TEST(a_listing_asks_for_values_only_while_prefetched_ones_are_read),
+        TEST(a_value_is_taken_only_together_with_its_attributes),
         TEST(a_kernel_delays_the_acknowledgement),
         TEST(an_unused_cache_ends_its_stream_and_frees_its_memory),
         cmocka_unit_test(a_renewal_does_not_wait_for_the_request_that_looks_for_the_leader),

@@ -325,9 +325,10 @@ static void assert_facts(struct bytes encoded, const char *expected)
     struct buf text = {0};
     struct fact f;
     for (struct reader facts = reader_of(encoded); fact_next(&facts, &f);) {
-        buf_printf(&text, "%s%c%s", text.len ? " " : "", " ANPLG"[f.kind], f.kind == FACT_NAME && !f.ino ? "-" : "");
+        buf_printf(&text, "%s%c%s", text.len ? " " : "", " ANPLGUV"[f.kind], f.kind == FACT_NAME && !f.ino ? "-" : "");
         if (f.key != lease_key_of_root_name(f.name))
             buf_put(&text, f.name);
+        buf_put(&text, f.value);
     }
     assert_string_equal(buf_string(&text), expected);
     buf_release(&text);
@@ -390,6 +391,45 @@ static void a_confined_read_has_no_facts_from_outside(void **state)
     assert_read(q, RGKV_NOT_FOUND, "");
     q.key = bytes_str(path(A, "absent"));
     assert_read(q, RGKV_NOT_FOUND, "");
+}
+
+static struct kv_request batch_after(const char *name, const char *after, uint64_t n_files)
+{
+    struct kv_request q = leased(KV_GET, below_number(ino_of(r, path(A, "d")), name));
+    q.list_after = bytes_str(after);
+    q.batch_files = n_files;
+    return q;
+}
+
+static void a_batch_has_the_small_values_of_a_range_of_names(void **state)
+{
+    make_tree();
+    go(r, KV_MKDIR, path(A, "d/dir"));
+    write_to(r, path(A, "d/large"), "");
+    patch(r, path(A, "d/large"), VALUE_INLINE_BYTES, bytes_str("x"));
+    assert_read(batch_after("f", "f", 1), RGKV_OK, "A Nf A A Ng A V2");
+    assert_read(batch_after("g", "", 9), RGKV_OK, "A Ng A A Ndir A Nf A V1 Ng A V2 Nlarge A");
+    assert_read(batch_after("absent", "", 9), RGKV_NOT_FOUND, "A N-absent");
+    struct kv_request q = leased(KV_LIST, path(A, "d"));
+    q.batch_files = 1;
+    assert_read(q, RGKV_OK, "N A Nd A Ndir A Nf A V1 Ng A Nlarge A L");
+    assert_int_equal(begin_rename(r, path(A, "d/g"), B, 0), RGKV_PENDING);
+    assert_read(batch_after("f", "f", 1), RGKV_OK, "A Nf A");
+}
+
+static void a_batch_stays_within_its_limits_and_its_confinement(void **state)
+{
+    make_tree();
+    write_to(r, path(A, "secret"), "x");
+    assert_read(batch_after("f", "f", READ_BATCH_FILES_MAX + 1), RGKV_INVALID, "");
+    struct kv_request q = leased(KV_GET, path(A, "d/f"));
+    q.batch_files = 9;
+    assert_read(q, RGKV_INVALID, "");
+    q.within = ino_of(r, path(A, "d"));
+    q.flags = KV_IF_INO | KV_MUST_EXIST;
+    q.ino = ino_of(r, path(A, "d/f"));
+    q.key = bytes_str(below_number(ino_of(r, A), "d")); /* The batch would list the directory above. */
+    assert_read(q, RGKV_OK, "A A");
 }
 
 static void a_read_of_an_old_version_has_the_current_attributes(void **state)
@@ -498,6 +538,8 @@ int main(void)
         TEST(a_read_has_the_facts_of_its_path_also_when_it_fails),
         TEST(a_listing_says_how_far_it_is_complete),
         TEST(a_confined_read_has_no_facts_from_outside),
+        TEST(a_batch_has_the_small_values_of_a_range_of_names),
+        TEST(a_batch_stays_within_its_limits_and_its_confinement),
         TEST(a_read_of_an_old_version_has_the_current_attributes),
         TEST(a_file_on_its_way_to_another_shard_is_gone_and_has_no_facts),
         TEST(a_redirected_name_is_reported_by_both_shards_and_is_not_absent),

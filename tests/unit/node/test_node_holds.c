@@ -188,7 +188,7 @@ static bool gets_lease(struct site *s, uint64_t client, struct kv_request q, uin
     facts_head_read(&in, &head);
     for (struct fact f; in.ok && in.rest.len;) {
         fact_read(&in, &f);
-        if (f.kind == FACT_ATTR && f.key == ino)
+        if (f.kind == (q.batch_files ? FACT_VALUE : FACT_ATTR) && f.key == ino)
             return true;
     }
     return false;
@@ -206,6 +206,22 @@ static void only_the_holder_gets_a_read_lease(void **state)
     assert_true(gets_lease(s, ALICE, by_name(KV_STAT, "d/f", 0), f.ino));
     end_hold(s);
     assert_true(gets_lease(s, BOB, by_name(KV_LIST, "d", 0), f.ino));
+}
+
+static void no_batch_has_the_value_of_a_held_file(void **state)
+{
+    struct site *s = *state;
+    mount_create(s, KV_MKDIR, "d");
+    begin_caching(s, ALICE);
+    begin_caching(s, BOB);
+    struct kv_request put = by_name(KV_PUT, "d/f", HOLD), list = by_name(KV_LIST, "d", 0);
+    put.data = bytes_str("unfinished");
+    list.batch_files = 1;
+    assert_int_equal(mount_request(s, ALICE, put), RGKV_OK);
+    const uint64_t ino = s->mounts[ALICE].attr.ino;
+    assert_false(gets_lease(s, BOB, list, ino) || gets_lease(s, ALICE, list, ino));
+    end_hold(s);
+    assert_true(gets_lease(s, BOB, list, ino));
 }
 
 static void a_hold_pauses_while_its_reply_is_held_back(void **state)
@@ -620,6 +636,7 @@ int main(void)
         TEST(a_notice_ends_only_the_holds_that_it_names),
         TEST(a_hold_lapses_although_its_writer_continues),
         TEST(only_the_holder_gets_a_read_lease),
+        TEST(no_batch_has_the_value_of_a_held_file),
         TEST(a_hold_pauses_while_its_reply_is_held_back),
         TEST(other_writes_wait_and_attributes_and_names_do_not),
         TEST(a_clone_waits_for_its_source),
