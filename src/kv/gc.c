@@ -4,6 +4,7 @@
  *
  * The collector needs only the head and the length of a data row, so it reads no extent (P124). */
 #include "rows/cold.h"
+#include "kv/scan/lease.h"
 #include "kv/gc_range.h"
 #include "kv/gc_stepwise.h"
 #include "kv/move/move.h"
@@ -195,7 +196,7 @@ static void collect_shared(struct collector *c, const struct queue_item *i, stru
 
 static void collect_released(struct collector *c, const struct queue_item *i)
 {
-    if (!hold_release(c->k, c->shard, i, &c->budget))
+    if (snapshot_lease_check(c->k, c->shard, i->generation) || !hold_release(c->k, c->shard, i, &c->budget))
         return;
     chunk_counts_forget(&c->k->rows); /* a truncated chunk may have lost its rows */
     c->k->replaced_us = c->k->time_us; /* so that full disks get their space back at once */

@@ -103,6 +103,10 @@ enum kv_op {
     KV_DAMAGE_LIST, /* A page of the search for the files that have lost rows (damage/protocol.h). It has no key. */
     KV_HOLD_NOTICE, /* Ends holds of the client in the group of `shard` (hold.h; FORMAT_HOLDS). It has no key. */
 
+    /* Reads of a whole tree (scan/protocol.h; FORMAT_KEYS). */
+    KV_SCAN,
+    KV_SNAPSHOT_LEASE,
+
     KV_OP_END, /* The numbers are sent and logged, so a new operation of any kind comes right before this. */
 };
 
@@ -128,6 +132,7 @@ enum kv_subject {
     KV_ON_PIN,
     KV_ON_TXN, /* The keys are in the lines in `data`. Each line counts as its own operation. */
     KV_ON_VOLUME,
+    KV_ON_TREE, /* All files below a key. Nothing caches them. */
 };
 
 /* The permitted senders (auth/access.c). An admin credential may send all but the first two, which are "steps". */
@@ -231,6 +236,8 @@ enum { KV_OP_NO, KV_OP_YES };
     X(WATCH_JOIN,    "watch_join",   WATCHES,      READ,   WATCH,  OBSERVER, MAY,  ONLY, NONE,  NO,  NO,   NO,    NO)  \
     X(DAMAGE_LIST,   "damage_list",  MENDING,      READ,   GROUP,  READER,   NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
     X(HOLD_NOTICE,   "hold_notice",  HOLDS,        RENEW,  GROUP,  HOLDER,   NONE, NO,   NONE,  NO,  NO,   YES,   NO)  \
+    X(SCAN,          "scan",         KEYS,         READ,   TREE,   READER,   MAY,  NO,   NONE,  NO,  YES,  NO,    YES) \
+    X(SNAPSHOT_LEASE, "snapshot_lease", KEYS,      EDIT,   WATCH,  OBSERVER, NONE, NO,   NONE,  NO,  NO,   NO,    NO)  \
     X(VOLUME_TAKE,    "volume_take",    VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
     X(VOLUME_RELEASE, "volume_release", VOLUMES,   EDIT,   VOLUME, WRITER,   ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
     X(VOLUME_END,     "volume_end",     VOLUMES,   EDIT,   VOLUME, OPERATOR, ONE,  NO,   NONE,  NO,  NO,   NO,    YES) \
@@ -272,6 +279,7 @@ enum { KV_OP_NO, KV_OP_YES };
     X(LOCK_END,     session_check,     done_above,  probe_file)   \
     X(TXN,          txn_request_check, done_above,  probe_txn)    \
     X(WATCH,        watch_check,       op_watch,    probe_file)   \
+    X(SNAPSHOT_LEASE, no_check,        done_above,  probe_file)   \
     X(VOLUME_TAKE,    volume_take_check, done_above, probe_volume_take) \
     X(VOLUME_TAKE_ANY, volume_take_check, done_above, probe_volume_take) \
     X(VOLUME_RELEASE, no_check,          done_above, probe_file)  \
@@ -308,6 +316,7 @@ enum { KV_OP_NO, KV_OP_YES };
     X(WATCH_JOIN,  watch_check,         read_watch_join) \
     X(DAMAGE_LIST, damage_list_check,   done_above)      \
     X(HOLD_NOTICE, hold_notice_check,   done_above)      \
+    X(SCAN,        no_check,            done_above)      \
     X(VOLUME_RENEW, session_check,      done_above)      \
     X(VOLUME_STAT, no_check,            done_above)      \
     X(VOLUME_LIST, volume_list_check,   done_above)

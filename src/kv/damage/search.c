@@ -176,6 +176,8 @@ static bool page_fill(struct page *p)
 static void put_snapshots(const struct shard_catalog *c, struct buf *out)
 {
     for (unsigned i = 0; i < c->n; i++) {
+        if (c->snapshots[i].until_us) /* No user can name a leased snapshot. */
+            continue;
         buf_put_le64(out, c->snapshots[i].id);
         buf_put_le64(out, c->snapshots[i].revision);
     }

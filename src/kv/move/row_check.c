@@ -218,7 +218,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
     case ROW_FS_SNAPSHOT:
         return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 &&
                (value.len == FS_SNAPSHOT_BYTES || (format >= FORMAT_LARGE && value.len == FS_SNAPSHOT_INDEXED_BYTES) ||
-                (format >= FORMAT_ROLLBACK && !value.len));
+                (format >= FORMAT_ROLLBACK && !value.len) ||
+                (format >= FORMAT_KEYS && value.len == FS_SNAPSHOT_LEASED_BYTES));
     case ROW_CELL:
         return format >= FORMAT_LARGE && cell_row_valid(key, value);
     case ROW_OLD:

@@ -1,6 +1,7 @@
 /* The snapshots of each shard: their rows, their copy in memory, and the commands that add and drop them. */
 #include "base/array.h"
 #include "base/mutant.h"
+#include "kv/scan/protocol.h"
 #include "kv/snapshot/keep.h"
 #include "kv/snapshot/off.h"
 
@@ -34,8 +35,10 @@ void catalog_forget_shard(struct catalog *c, uint32_t shard)
 struct shard_snapshot *catalog_find(const struct kv *k, uint32_t shard, uint64_t id)
 {
     const struct shard_catalog *c = &k->catalog->shards[shard];
-    unsigned at = ARRAY_SEARCH(c->snapshots, c->n, id, id);
-    return at < c->n && c->snapshots[at].id == id ? &c->snapshots[at] : NULL;
+    for (unsigned i = c->n; i-- > 0;)
+        if (c->snapshots[i].id == id)
+            return &c->snapshots[i];
+    return NULL;
 }
 
 static uint64_t *left_out_find(const struct shard_catalog *c, uint64_t id)
@@ -67,19 +70,30 @@ struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64
 
 static void snapshot_write(struct kv *k, uint32_t shard, const struct shard_snapshot *s)
 {
-    size_t len = s->indexed ? FS_SNAPSHOT_INDEXED_BYTES : FS_SNAPSHOT_BYTES;
+    size_t len = s->until_us ? FS_SNAPSHOT_LEASED_BYTES : s->indexed ? FS_SNAPSHOT_INDEXED_BYTES : FS_SNAPSHOT_BYTES;
     struct buf row = {.data = row_put(k, row_fs_snapshot(shard, s->id), len), .cap = len};
     buf_put_le64(&row, s->revision);
     buf_put_le64(&row, s->held_bytes);
     if (s->indexed)
         buf_put_u8(&row, 1);
+    if (s->until_us)
+        buf_put_le64(&row, s->until_us);
 }
 
-static void snapshot_append(struct shard_catalog *c, const struct shard_snapshot *s)
+static bool follows(const struct shard_snapshot *a, const struct shard_snapshot *b)
+{
+    return a->revision != b->revision ? a->revision > b->revision : a->id > b->id;
+}
+
+/* The order chooses the guards, so it must not depend on whether the snapshots were taken or loaded. */
+static void snapshot_insert(struct shard_catalog *c, const struct shard_snapshot *s)
 {
     ARRAY_RESERVE_ONE(c->snapshots, c->n, c->room);
-    c->snapshots[c->n++] = *s;
-    c->newest_revision = s->revision;
+    unsigned at = c->n++;
+    for (; at && follows(&c->snapshots[at - 1], s); at--)
+        c->snapshots[at] = c->snapshots[at - 1];
+    c->snapshots[at] = *s;
+    c->newest_revision = c->snapshots[c->n - 1].revision;
     c->held_bytes += s->held_bytes;
 }
 
@@ -115,7 +129,8 @@ void catalog_load(struct kv *k, uint32_t shard, struct scan *s)
     while (scan_next(s)) {
         struct reader key = reader_of(bytes_from(s->key, from.len)), value = reader_of(s->value);
         uint64_t id = read_be64(&key), first = read_le64(&value), second = read_le64(&value);
-        bool indexed = s->value.len == FS_SNAPSHOT_INDEXED_BYTES;
+        bool indexed = s->value.len >= FS_SNAPSHOT_INDEXED_BYTES && read_u8(&value);
+        uint64_t until_us = s->value.len == FS_SNAPSHOT_LEASED_BYTES ? read_le64(&value) : 0;
         if (!key.ok || (s->value.len && !value.ok))
             k->rows.err = RGKV_DAMAGED;
         else if (!s->value.len)
@@ -123,8 +138,7 @@ void catalog_load(struct kv *k, uint32_t shard, struct scan *s)
         else if (id == LOSS_ID)
             c->lost_below = first;
         else
-            snapshot_append(
-                c, &(struct shard_snapshot){.id = id, .revision = first, .held_bytes = second, .indexed = indexed});
+            snapshot_insert(c, &(struct shard_snapshot){id, .revision = first, .held_bytes = second, until_us, indexed});
     }
 }
 
@@ -151,7 +165,8 @@ static void sums_add(struct catalog *c, unsigned *position, uint64_t id, uint64_
 static void sums_add_shard(struct catalog *c, const struct shard_catalog *shard)
 {
     for (unsigned i = 0, at = 0; i < shard->n; i++)
-        sums_add(c, &at, shard->snapshots[i].id, shard->snapshots[i].held_bytes);
+        if (!snapshot_is_leased(shard->snapshots[i].id))
+            sums_add(c, &at, shard->snapshots[i].id, shard->snapshots[i].held_bytes);
     for (unsigned i = 0, at = 0; i < shard->n_left_out; i++)
         sums_add(c, &at, shard->left_out[i], 0);
 }
@@ -175,7 +190,7 @@ void catalog_charge(struct kv *k, uint32_t shard, struct shard_snapshot *s, uint
     s->held_bytes += bytes;
     c->shards[shard].held_bytes += bytes;
     snapshot_write(k, shard, s);
-    if (!c->sums_valid || !is_served(k, shard))
+    if (!c->sums_valid || !is_served(k, shard) || snapshot_is_leased(s->id))
         return;
     unsigned at = ARRAY_SEARCH(c->sums, c->n_sums, id, s->id);
     ASSERT(at < c->n_sums && c->sums[at].id == s->id);
@@ -218,7 +233,7 @@ static void shard_take(struct kv *k, uint32_t shard, const struct kv_command *ba
         left_out_append(c, id);
         row_put(k, row_fs_snapshot(shard, id), 0);
     } else {
-        snapshot_append(c, &s);
+        snapshot_insert(c, &s);
         snapshot_write(k, shard, &s);
     }
     if (c->lost_below == UINT64_MAX)
@@ -227,10 +242,20 @@ static void shard_take(struct kv *k, uint32_t shard, const struct kv_command *ba
         root_attrs_write(k, id);
 }
 
-static void shard_drop(struct kv *k, uint32_t shard, const struct kv_command *drop)
+void catalog_lease(struct kv *k, uint32_t shard, uint64_t id, uint64_t until_us)
+{
+    if (!catalog_find(k, shard, id))
+        snapshot_insert(&k->catalog->shards[shard],
+                        &(struct shard_snapshot){id, .revision = k->shards[shard].revision, .indexed = true});
+    struct shard_snapshot *s = catalog_find(k, shard, id);
+    s->until_us = until_us;
+    snapshot_write(k, shard, s);
+}
+
+void catalog_drop(struct kv *k, uint32_t shard, uint64_t id)
 {
     struct shard_catalog *c = &k->catalog->shards[shard];
-    uint64_t id = drop->fs_snapshot, *left_out = left_out_find(c, id);
+    uint64_t *left_out = left_out_find(c, id);
     struct shard_snapshot *s = catalog_find(k, shard, id);
     if (!s && (!left_out || MUTANT(left_out_stays)))
         return;
@@ -248,28 +273,35 @@ static void shard_drop(struct kv *k, uint32_t shard, const struct kv_command *dr
     c->newest_revision = c->n ? c->snapshots[c->n - 1].revision : 0;
 }
 
+static uint64_t newest_id(const struct shard_catalog *c)
+{
+    unsigned n = c->n;
+    while (n && snapshot_is_leased(c->snapshots[n - 1].id))
+        n--;
+    return MAX(n ? c->snapshots[n - 1].id : 0, c->n_left_out ? c->left_out[c->n_left_out - 1] : 0);
+}
+
 static bool barrier_is_late(const struct kv *k, uint64_t id)
 {
-    for (uint32_t shard = 0; shard < k->nshards; shard++) {
-        const struct shard_catalog *c = &k->catalog->shards[shard];
-        uint64_t newest = MAX(c->n ? c->snapshots[c->n - 1].id : 0, c->n_left_out ? c->left_out[c->n_left_out - 1] : 0);
-        if (is_served(k, shard) && newest >= id)
+    for (uint32_t shard = 0; shard < k->nshards; shard++)
+        if (is_served(k, shard) && newest_id(&k->catalog->shards[shard]) >= id)
             return true;
-    }
     return false;
 }
 
 enum rgkv_err catalog_command(struct kv *k, const struct kv_command *c)
 {
-    if (k->format < FORMAT_SNAPSHOTS || c->fs_snapshot == LOSS_ID || c->fs_snapshot == UINT64_MAX)
+    if (k->format < FORMAT_SNAPSHOTS || c->fs_snapshot == LOSS_ID || snapshot_is_leased(c->fs_snapshot))
         return RGKV_INVALID;
     if (c->cover && k->format < FORMAT_ROLLBACK)
         return RGKV_INVALID;
     if (c->kind == KV_BARRIER && barrier_is_late(k, c->fs_snapshot))
         return RGKV_STALE;
     for (uint32_t shard = 0; shard < k->nshards; shard++)
-        if (is_served(k, shard))
-            (c->kind == KV_BARRIER ? shard_take : shard_drop)(k, shard, c);
+        if (is_served(k, shard) && c->kind == KV_BARRIER)
+            shard_take(k, shard, c);
+        else if (is_served(k, shard))
+            catalog_drop(k, shard, c->fs_snapshot);
     k->catalog->sums_valid = false;
     return RGKV_OK;
 }

@@ -21,10 +21,11 @@
 /* ---- catalog.c: the snapshots of each shard ---- */
 struct shard_snapshot {
     uint64_t id, revision, held_bytes;
+    uint64_t until_us; /* Of a leased snapshot (scan/protocol.h): the shard's time at which it ends. */
     bool indexed; /* It was taken with FORMAT_LARGE, so its old rows have cell rows (cells.h). */
 };
 struct shard_catalog {
-    struct shard_snapshot *snapshots; /* By rising id, so revisions never fall. */
+    struct shard_snapshot *snapshots; /* By revision, and then by id. The controller's ids therefore rise. */
     unsigned n, room;
     uint64_t *left_out; /* The rising ids of the snapshots that have left the shard out. They need no rows. */
     unsigned n_left_out, left_out_room;
@@ -33,7 +34,7 @@ struct shard_catalog {
     uint64_t lost_below;      /* An abandoned shard has lost the snapshots with lower ids. */
 };
 struct catalog {
-    struct kv_fs_snapshot *sums; /* Over the served shards, by rising id. */
+    struct kv_fs_snapshot *sums; /* Over the served shards, by rising id. Leased snapshots do not count. */
     unsigned n_sums, sums_room;
     bool sums_valid;
     struct buf meta_row, xattr_row; /* Scratch of old_rows.c. */
@@ -52,6 +53,9 @@ bool catalog_knows(const struct kv *k, uint32_t shard, uint64_t id);
 /* The guard of a row that lived in the revisions [born, died), if the guard needs the row. Else NULL. */
 struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64_t born, uint64_t died);
 void catalog_charge(struct kv *k, uint32_t shard, struct shard_snapshot *s, uint64_t bytes); /* Adds held bytes. */
+/* Adds a leased snapshot, or gives it a new end. */
+void catalog_lease(struct kv *k, uint32_t shard, uint64_t id, uint64_t until_us);
+void catalog_drop(struct kv *k, uint32_t shard, uint64_t id); /* If the shard has it. */
 
 static inline bool shard_has_snapshots(const struct kv *k, uint32_t shard) { return k->catalog->shards[shard].n; }
 /* True if a snapshot needs a row that was made at this revision and ends now. */

@@ -137,6 +137,40 @@ static bool merge_next(struct merge *m, struct meta *ret_m)
     return found;
 }
 
+/* ---- one name at a time ---- */
+
+struct snapshot_names {
+    struct merge merge;
+    struct bytes prefix;
+};
+
+struct snapshot_names *snapshot_names_open(const struct snapshot_view *v, struct bytes prefix, struct bytes after)
+{
+    struct snapshot_names *n = mem_alloc(sizeof(*n));
+    const size_t name_bytes_max = KEY_BYTES_MAX - MIN(prefix.len, KEY_BYTES_MAX);
+    n->prefix = prefix;
+    merge_open(&n->merge, v, prefix, bytes_first(after, MIN(after.len, name_bytes_max)));
+    return n;
+}
+
+bool snapshot_names_next(struct snapshot_names *n, struct bytes *ret_name, bool *ret_exists, struct found *ret_f)
+{
+    struct merge *m = &n->merge;
+    if (!m->has_live && !m->has_old)
+        return false;
+    *ret_exists = merge_next(m, &ret_f->meta) && snapshot_name_child(n->prefix, buf_bytes(&m->name), ret_f);
+    *ret_name = buf_bytes(&m->name);
+    if (*ret_exists)
+        snapshot_complete(m->view, ret_f);
+    return true;
+}
+
+void snapshot_names_close(struct snapshot_names *n)
+{
+    merge_close(&n->merge);
+    mem_free(n);
+}
+
 /* ---- the page ---- */
 
 static bool has_room(const struct buf *out) { return out->len + DIRENT_BYTES_MAX <= LIST_BYTES_MAX; }

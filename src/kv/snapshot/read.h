@@ -18,6 +18,14 @@ enum rgkv_err snapshot_view_open(const struct op *o, struct snapshot_view *ret_v
 /* The path is `key`, continued by `more`. NOT_FOUND, NOT_DIR, NAME_TOO_LONG, INVALID. */
 enum rgkv_err snapshot_walk(struct op *o, const struct snapshot_view *v, struct bytes key, struct bytes more,
                             struct found *ret_f);
+/* Finds the directory that has this number now. NOT_FOUND. */
+enum rgkv_err snapshot_find_dir(struct op *o, const struct snapshot_view *v, uint64_t ino, struct found *f);
+/* Finds a name in the directory with this prefix, which may be `f->prefix`. It has the errors of snapshot_walk(). */
+enum rgkv_err snapshot_find_child(const struct snapshot_view *v, struct bytes prefix, struct bytes name, struct found *f);
+/* Sets only `f->dentry` for that name. False: the key would be too long. */
+bool snapshot_name_child(struct bytes prefix, struct bytes name, struct found *f);
+/* Completes `f` from its `dentry` and the `meta` of that row. */
+void snapshot_complete(const struct snapshot_view *v, struct found *f);
 /* If *m is one of several names, it becomes the file, whose dentry key is returned. Else the result is empty. */
 struct bytes snapshot_follow_link(const struct snapshot_view *v, struct meta *m, uint8_t room[KEY_BYTES_MAX]);
 struct kv_attr snapshot_attr(const struct op *o, const struct meta *m); /* As a reply has them. */
@@ -25,6 +33,12 @@ struct kv_attr snapshot_attr(const struct op *o, const struct meta *m); /* As a 
 /* ---- list.c ---- */
 /* Appends a page of the directory with this prefix. True: there are more names. */
 bool snapshot_list_page(const struct op *o, const struct snapshot_view *v, struct bytes prefix, struct buf *out);
+/* Lists the names behind `after` in that directory, one by one. `prefix` is borrowed, and no row may change meanwhile. */
+struct snapshot_names *snapshot_names_open(const struct snapshot_view *v, struct bytes prefix, struct bytes after);
+/* Takes the next name, which is valid until the next call. `*ret_exists` is false for a name that only other revisions
+ * have; otherwise `*ret_f` is its file. Returns false at the end. */
+bool snapshot_names_next(struct snapshot_names *n, struct bytes *ret_name, bool *ret_exists, struct found *ret_f);
+void snapshot_names_close(struct snapshot_names *n);
 
 /* ---- read.c ---- */
 enum rgkv_err snapshot_read(struct op *o, struct buf *out, struct kv_reply *r);

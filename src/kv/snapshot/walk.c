@@ -30,35 +30,56 @@ struct kv_attr snapshot_attr(const struct op *o, const struct meta *m)
     return a;
 }
 
+void snapshot_complete(const struct snapshot_view *v, struct found *f)
+{
+    f->prefix = BYTES_EMPTY;
+    if (f->meta.attr.alias)
+        f->dentry = snapshot_follow_link(v, &f->meta, f->room);
+    else if (f->meta.attr.type == KV_DIR)
+        f->prefix = dir_prefix(&f->meta, f->dentry, f->prefix_room);
+}
+
 static enum rgkv_err visit(const struct snapshot_view *v, struct found *f)
 {
     f->prefix = BYTES_EMPTY;
     if (!f->dentry.len || !old_row_find(v, f->dentry, &f->meta, NULL))
         return RGKV_NOT_FOUND;
-    if (f->meta.attr.alias)
-        f->dentry = snapshot_follow_link(v, &f->meta, f->room);
-    else if (f->meta.attr.type == KV_DIR)
-        f->prefix = dir_prefix(&f->meta, f->dentry, f->prefix_room);
+    snapshot_complete(v, f);
     return RGKV_OK;
+}
+
+bool snapshot_name_child(struct bytes prefix, struct bytes name, struct found *f)
+{
+    struct buf dentry = {.data = f->room, .cap = sizeof(f->room)};
+    if (prefix.len + 1 + name.len > KEY_BYTES_MAX)
+        return false;
+    buf_put(&dentry, prefix);
+    if (prefix.len)
+        buf_put_u8(&dentry, '/');
+    buf_put(&dentry, name);
+    f->dentry = buf_bytes(&dentry);
+    return true;
+}
+
+static enum rgkv_err name_check(struct bytes name)
+{
+    /* No key begins with ".ctrl", but a directory may have that name in it. */
+    return bytes_eq(name, bytes_str(".ctrl")) ? RGKV_OK : kv_key_check(name);
+}
+
+enum rgkv_err snapshot_find_child(const struct snapshot_view *v, struct bytes prefix, struct bytes name, struct found *f)
+{
+    enum rgkv_err err = memchr(name.data, '/', name.len) ? RGKV_INVALID : name_check(name);
+    if (err)
+        return err;
+    return snapshot_name_child(prefix, name, f) ? visit(v, f) : RGKV_NAME_TOO_LONG;
 }
 
 static enum rgkv_err descend(const struct snapshot_view *v, struct bytes name, struct found *f)
 {
-    struct buf dentry = {.data = f->room, .cap = sizeof(f->room)};
-    /* No key begins with ".ctrl", but a directory may have that name in it. */
-    enum rgkv_err err = bytes_eq(name, bytes_str(".ctrl")) ? RGKV_OK : kv_key_check(name);
-    if (err)
-        return err;
-    if (f->dentry.len && f->meta.attr.type != KV_DIR)
+    if (f->dentry.len && f->meta.attr.type != KV_DIR && !name_check(name))
         return RGKV_NOT_DIR;
-    if (f->prefix.len + 1 + name.len > KEY_BYTES_MAX)
-        return RGKV_NAME_TOO_LONG;
-    buf_put(&dentry, f->prefix);
-    if (f->prefix.len)
-        buf_put_u8(&dentry, '/');
-    buf_put(&dentry, name);
-    f->dentry = buf_bytes(&dentry);
-    return visit(v, f);
+    return snapshot_find_child(v, f->prefix, name, f);
 }
 
 static enum rgkv_err descend_path(const struct snapshot_view *v, struct bytes path, struct found *f)
@@ -78,10 +99,8 @@ static bool visit_number(struct op *o, const struct snapshot_view *v, uint64_t i
 
 /* An earlier directory of that name may have been another tenant's, so the number must be the same. Otherwise only the
  * live row can be found. That has the same prefix, under which no other directory ever had rows. */
-static enum rgkv_err begin_confined(struct op *o, const struct snapshot_view *v, uint64_t ino, struct found *f)
+enum rgkv_err snapshot_find_dir(struct op *o, const struct snapshot_view *v, uint64_t ino, struct found *f)
 {
-    if (ino != o->q->within)
-        return RGKV_NOT_FOUND;
     if (visit_number(o, v, ino, f))
         return RGKV_OK;
     const struct snapshot_view live = {.k = v->k, .shard = v->shard, .revision = v->k->shards[v->shard].revision};
@@ -102,7 +121,7 @@ enum rgkv_err snapshot_walk(struct op *o, const struct snapshot_view *v, struct 
     if ((by_number || o->q->within) && catalog_left_out(v->k, v->shard, o->q->fs_snapshot) && !MUTANT(left_out_empty))
         return RGKV_NOT_FOUND;
     if (o->q->within)
-        err = begin_confined(o, v, ino, ret_f);
+        err = ino == o->q->within ? snapshot_find_dir(o, v, ino, ret_f) : RGKV_NOT_FOUND;
     else if (by_number)
         ret_f->prefix = key_for_ino(ino, ret_f->prefix_room);
     if (!err)

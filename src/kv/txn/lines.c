@@ -280,7 +280,7 @@ static enum rgkv_err xattr_line_check(struct check *c, struct op *o, struct name
         n->file = (struct meta){.attr.type = n->effects & 1u << MAKES_DIR ? KV_DIR : KV_FILE};
     else
         err = RGKV_NOT_FOUND;
-    if (!err && n->stored && lifetime_is_xattr(o->q->xattr_name))
+    if (!err && n->stored && lifetime_is_xattr(o->q->xattr_name) && !lifetime_is_remaining_xattr(o->q->xattr_name))
         err = lifetime_line_check(c, o, n);
     if (!err && !n->stored)
         n->xattr_bytes += file_rights_inherited_bytes(o, n->file.attr.type);

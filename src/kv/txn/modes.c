@@ -1,5 +1,6 @@
 #include "kv/txn/modes.h"
 
+#include "kv/acl.h"
 #include "kv/private.h"
 
 #define MODE_SETGID 02000u
@@ -27,12 +28,21 @@ enum rgkv_err modes_allow(const struct txn_caller *c, const struct kv_attr *a, u
     return (granted & wanted) == wanted ? RGKV_OK : RGKV_DENIED;
 }
 
+static bool has_group(const void *caller, uint32_t gid) { return is_member(caller, gid); }
+
+uint32_t modes_of_acl(const struct txn_caller *c, const struct kv_attr *a, struct bytes list)
+{
+    if (c->groups_unknown)
+        return a->mode;
+    return 0111 * acl_granted(list, a->uid, a->gid, &(struct acl_user){c->uid, has_group, c});
+}
+
 static bool acts_as_owner(const struct txn_caller *c, const struct kv_attr *a)
 {
     return !c->checks_modes || c->powers & TXN_FOWNER || c->uid == a->uid;
 }
 
-static struct kv_attr root_of(const struct txn_caller *c)
+struct kv_attr modes_root(const struct txn_caller *c)
 {
     return (struct kv_attr){.type = KV_DIR, .mode = c->root_mode, .uid = c->root_uid, .gid = c->root_gid};
 }
@@ -60,7 +70,7 @@ enum rgkv_err modes_allow_path(struct op *o, const struct txn_caller *c, struct 
     uint32_t unchecked = c->mount_depth;
     if (!c->checks_modes)
         return RGKV_OK;
-    dir.attr = root_of(c);
+    dir.attr = modes_root(c);
     bool is_barred = o->k->format >= FORMAT_RESERVES && !c->mount_depth && modes_allow(c, &PRIVATE_GATE, MAY_SEARCH);
     if (key_number(key, &ino, &path)) {
         dentry = confine_allows_number(o, ino) ? dentry_of_ino(o, ino, room) : BYTES_EMPTY;
@@ -102,7 +112,7 @@ enum rgkv_err modes_allow_xattr(const struct txn_caller *c, const struct kv_attr
 struct kv_attr modes_parent(struct op *o, const struct txn_caller *c, const struct dentry *p)
 {
     struct meta dir;
-    return op_find(o, p->parent, &dir) ? dir.attr : root_of(c);
+    return op_find(o, p->parent, &dir) ? dir.attr : modes_root(c);
 }
 
 void modes_for_request(const struct txn_caller *c, const struct kv_attr *dir, struct kv_request *q)

@@ -16,6 +16,9 @@ enum rgkv_err modes_allow_path(struct op *o, const struct txn_caller *c, struct 
 enum rgkv_err modes_allow_name(const struct txn_caller *c, const struct kv_attr *dir, const struct kv_attr *old);
 enum rgkv_err modes_allow_xattr(const struct txn_caller *c, const struct kv_attr *a);
 
+/* Returns a mode that grants this caller exactly what the file's access control list does. */
+uint32_t modes_of_acl(const struct txn_caller *c, const struct kv_attr *a, struct bytes list);
+struct kv_attr modes_root(const struct txn_caller *c); /* The attributes of the store's root. */
 struct kv_attr modes_parent(struct op *o, const struct txn_caller *c, const struct dentry *p); /* Also of the root. */
 /* Sets the mode, umask and owner that a new file in `dir` gets, and KV_CLEAR_SUID. */
 void modes_for_request(const struct txn_caller *c, const struct kv_attr *dir, struct kv_request *q);

@@ -324,3 +324,11 @@ uint32_t txn_refusal_take_line(const char **text)
     *text += len;
     return line;
 }
+
+uint32_t txn_path_depth(struct bytes path)
+{
+    uint32_t names = 0;
+    while (bytes_take_word(&path, "/").len)
+        names++;
+    return names;
+}

@@ -79,6 +79,7 @@ struct txn_caller {
      * this before FORMAT_RECOVERY. */
     bool groups_unknown;
 };
+uint32_t txn_path_depth(struct bytes path); /* The `mount_depth` of a mount of this directory. */
 
 struct txn {
     struct txn_caller caller;

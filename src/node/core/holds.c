@@ -109,10 +109,11 @@ bool holds_are_known(const struct replica *r) { return replica_is_leader(r) && r
 struct hold_id holds_delay_read(const struct replica *r, const struct kv_request *q, const struct kv_reply *reply)
 {
     bool stats_by_number = q->op == KV_STAT && q->flags & KV_IF_INO;
-    if ((q->op != KV_GET && !stats_by_number) || q->fs_snapshot || reply->err || !reply->has_attr)
+    bool reads_value = q->op == KV_GET || q->op == KV_SCAN;
+    if ((!reads_value && !stats_by_number) || q->fs_snapshot || reply->err || !reply->has_attr)
         return (struct hold_id){0};
     const struct hold *h = hold_of(&r->holds, q->shard, reply->attr.ino);
-    bool waits = h && reply->attr.version >= h->version && (q->op == KV_GET || q->client != h->id.client);
+    bool waits = h && reply->attr.version >= h->version && (reads_value || q->client != h->id.client);
     return waits && !MUTANT(hold_read_unheld) ? h->id : (struct hold_id){0};
 }
 

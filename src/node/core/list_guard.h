@@ -8,9 +8,8 @@
 #ifndef RGKV_NODE_LIST_GUARD_H
 #define RGKV_NODE_LIST_GUARD_H
 
-#include "kv/kv.h"
+#include "kv/root.h"
 
-#define KEY_LIST_FILE ".rgkvfs-keys"
 #define KEY_LIST_MODE 0600u /* The `mode` of every request for the list, including reads. */
 
 /* True if the request is meant for the list itself. A mount's own conditional put has the same shape, but it names a

@@ -5,6 +5,7 @@
 #include "base/hash_table.h"
 #include "base/mutant.h"
 #include "kv/hold_lookup.h"
+#include "kv/scan/protocol.h"
 #include "kv/txn/steps.h"
 #include "node/internal.h"
 
@@ -320,6 +321,24 @@ static bool may_concern_holds(const struct kv_request *q)
     return writes(q) || gives_name(q) || q->hold || (lines_of(q).len && !MUTANT(hold_txn_unheld));
 }
 
+static bool takes_snapshot(const struct kv_request *q)
+{
+    struct snapshot_lease l;
+    return q->op == KV_SNAPSHOT_LEASE && snapshot_lease_parse(q->data, &l) && l.action == SNAPSHOT_LEASE_TAKE;
+}
+
+/* Lets a leased snapshot wait as a barrier does. The gate stays closed between the attempts of its client. */
+static enum hold_verdict check_snapshot(struct node *n, struct replica *r, uint32_t shard, struct hold_wait **wait)
+{
+    if (hold_gate_is_clear(n, r, shard)) {
+        if (*wait)
+            hold_gate_open(n, r, shard, 0);
+        return HOLD_PASSES;
+    }
+    hold_gate_close(n, r, shard, 3 * HOLD_WAIT_US);
+    return wait_in_line(r, shard, wait);
+}
+
 enum hold_verdict hold_gate_check(struct node *n, struct replica *r, const struct kv_request *q,
                                   struct prefetch_wait *prefetch, struct hold_wait **wait)
 {
@@ -328,6 +347,8 @@ enum hold_verdict hold_gate_check(struct node *n, struct replica *r, const struc
     g->is_retry = false;
     if (*wait && (*wait)->wakes == wakes_of(r))
         return HOLD_WAITS;
+    if (takes_snapshot(q))
+        return check_snapshot(n, r, q->shard, wait);
     if ((holds_are_known(r) && !q->hold && !has_holds(r, q->shard)) || !may_concern_holds(q))
         return HOLD_PASSES;
     if (!holds_are_known(r))

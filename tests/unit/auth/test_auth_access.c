@@ -48,6 +48,7 @@ static const struct row {
     {KV_VOLUME_TAKE, "ww...."},  {KV_VOLUME_RELEASE, "ww...."}, {KV_VOLUME_END, "......"},
     {KV_VOLUME_BATCH, "ww...."}, {KV_VOLUME_RENEW, "......"},   {KV_VOLUME_STAT, "rr...."},
     {KV_DAMAGE_LIST, "rr...."},  {KV_VOLUME_LIST, "rr...."},    {KV_VOLUME_TAKE_ANY, "ww...."},
+    {KV_SCAN, "rr...."},         {KV_SNAPSHOT_LEASE, "......"},
 };
 
 static struct access_line line_of(const char *text)
