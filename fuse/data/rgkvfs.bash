@@ -71,7 +71,10 @@ _rgkvfs() {
     [ "$cur" != = ] || cur=
     if [ "${COMP_WORDS[1]}" = volume ] && [ "$COMP_CWORD" -gt 1 ]; then
         _rgkvfs_volume "$before"
-    elif [[ ${COMP_WORDS[1]} =~ ^(lock|register)$ ]] && [ "$COMP_CWORD" -gt 1 ]; then
+    elif [[ ${COMP_WORDS[1]} =~ ^(get|put|del|export|import)$ && $cur == -* ]]; then
+        verbs=$("${COMP_WORDS[0]}" "${COMP_WORDS[1]}" --help 2>/dev/null | grep -oE '^  --[a-z-]+')
+        mapfile -t COMPREPLY < <(compgen -W "$verbs --help" -- "$cur")
+    elif [[ ${COMP_WORDS[1]} =~ ^(lock|register|get|put|del|export|import)$ ]] && [ "$COMP_CWORD" -gt 1 ]; then
         mapfile -t COMPREPLY < <(compgen -f -- "$cur")
     elif [ "${COMP_WORDS[1]}" = backup ] && [[ $cur == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "--every --config --now --replace --run --help" -- "$cur")

@@ -2,6 +2,7 @@
 
 #include <signal.h>
 
+#include "kv/txn/txn.h"
 #include "loop/clock.h"
 
 #define TIMEOUT_US 30000000u
@@ -23,8 +24,12 @@ static void on_answer(void *arg, const struct client_effect *e)
     uv_stop(&c->loop);
     if (e->reply)
         c->reply.shard_time_s = e->reply->shard_time_us / 1000000;
+    c->reply.err = q->err;
     if (q->err) {
-        buf_printf(q->why, "%s", *e->why ? e->why : rgkv_err_sentence(q->err));
+        const char *why = e->why;
+        if (e->op == KV_TXN)
+            c->reply.txn_line = e->reply ? txn_result_of(e->reply).line : txn_refusal_take_line(&why);
+        buf_printf(q->why, "%s", *why ? why : rgkv_err_sentence(q->err));
     } else if (e->view) {
         ctrl_view_release(&c->view);
         ctrl_view_copy(e->view, &c->view);

@@ -13,7 +13,7 @@ node_folders="$node_folders node/cache node/disk node/space node/health node/cor
 
 # All folders, from the top down. Each includes only itself and those after it. NAME/* is one floor: the folder NAME and
 # those of its subfolders that have no place of their own. They may include each other, but their calls run one way.
-fuse_order=". csi cli/command+cli/admin cli/volume cli/restore cli/backup cli/guard cli/direct cli/setup cli/frame
+fuse_order=". csi cli/command+cli/admin cli/keys cli/volume cli/restore cli/backup cli/guard cli/direct cli/setup cli/frame
     plugin plugin/kubernetes plugin/docker plugin/attach mount mount/handover mount/route catalog
     volume virtual/txn virtual/watch virtual/snapshot virtual/control
     shared/inotify shared/ops shared/kernel shared/owner shared/lock shared/open

@@ -13,6 +13,7 @@
 #include "fuse/cli/guard/register_command.h"
 #include "fuse/cli/command/unmount.h"
 #include "fuse/cli/command/unmounted.h"
+#include "fuse/cli/keys/commands.h"
 #include "fuse/cli/volume/command.h"
 
 static int command_volume(const struct invocation *in)
@@ -32,6 +33,16 @@ static int command_version(const struct invocation *in)
     printf("rgkvfs %s\n", PACKAGE_VERSION);
     return COMMAND_OK;
 }
+
+#define HELP_CLUSTER                                                                                                   \
+    "  --cluster[=HOST,...]\n"                                                                                         \
+    "              work without a mount, with the key file that RGKVFS_KEY names\n"
+#define HELP_STALE                                                                                                     \
+    "  --stale[=DIR]\n"                                                                                                \
+    "              read this machine's own copy, which may lack acknowledged changes\n"
+#define HELP_STATUS(one)                                                                                               \
+    "\nExit status: 0 done, 1 " one ",\n2 the cluster does not answer, 3 any other error, 4 the outcome is unknown.\n" \
+    "More: man rgkv-keys\n"
 
 const struct command commands[] = {
     {
@@ -120,6 +131,67 @@ const struct command commands[] = {
                    "The cluster goes on if the command is interrupted; repeat it to see the progress.\n",
         .syntax = ARG_FORCE,
         .run = command_replace,
+    },
+    {
+        .name = "get",
+        .topic = "Use keys",
+        .operands = "[--json] [--cluster[=HOST,...] | --stale[=DIR]] KEY",
+        .summary = "print the value of a key, which is never a mixture of two writes",
+        .details = "  --json      print the key, its value and its etag as one line of JSON\n" HELP_CLUSTER HELP_STALE
+                   "\n  rgkvfs get /mnt/kv/app/db/host\n" HELP_STATUS("the key does not exist"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_get,
+    },
+    {
+        .name = "put",
+        .operands = "[OPTION...] KEY [VALUE]",
+        .summary = "store a value atomically, and make its missing directories",
+        .details = "Without VALUE it stores its standard input, up to 1,000,000 bytes.\n\n"
+                   "  --ttl TIME  remove the key when it has not changed for so long\n"
+                   "  --if ETAG   only if the key still has this etag of get --json\n"
+                   "  --if-absent only if the key does not exist\n" HELP_CLUSTER
+                   "\n  rgkvfs put /mnt/kv/app/db/host 10.0.0.5\n" HELP_STATUS("the condition is false"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_put,
+    },
+    {
+        .name = "del",
+        .operands = "[--prefix | --if ETAG] [--cluster[=HOST,...]] KEY",
+        .summary = "remove a key atomically, or a tree step by step",
+        .details = "  --prefix    remove KEY and all keys below it. This is not atomic\n"
+                   "  --if ETAG   only if the key still has this etag of get --json\n" HELP_CLUSTER
+                   "\n  rgkvfs del --prefix /mnt/kv/app/db\n" HELP_STATUS("no such key, or the condition is false"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_del,
+    },
+    {
+        .name = "export",
+        .operands = "[--prefix TEXT] [--cluster[=HOST,...] | --stale[=DIR]] DIRECTORY",
+        .summary = "print all keys below a directory as lines of JSON",
+        .details = "The keys of a top-level directory are all of one moment. The last line has the\n"
+                   "revision for rgkvfs watch --after.\n\n"
+                   "  --prefix TEXT\n"
+                   "              only the keys whose path from DIRECTORY begins with TEXT\n" HELP_CLUSTER HELP_STALE
+                   "\n  rgkvfs export /mnt/kv/app > app.json\n" HELP_STATUS("no such directory"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_export,
+    },
+    {
+        .name = "import",
+        .operands = "[--overwrite] DIRECTORY [FILE]",
+        .summary = "store the keys of an export, of etcdctl or of Consul below a directory",
+        .details = "It checks all keys before it stores any. Each key is stored atomically, but the\n"
+                   "import as a whole is not. Without FILE it reads its standard input.\n\n"
+                   "  --overwrite replace the keys that exist\n\n"
+                   "  etcdctl get --prefix / -w json | rgkvfs import /mnt/kv/app\n"
+                   HELP_STATUS("somebody else has created a key meanwhile"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_import,
     },
     {
         .name = "volume",
@@ -296,10 +368,11 @@ const struct command commands[] = {
     {
         .name = "invite",
         .topic = "Access, containers",
-        .operands = "NAME read|write|admin [PATH] [max=SIZE]",
+        .operands = "NAME read|write|admin [PATH] [max=SIZE] [reusable]",
         .summary = "create a credential for another machine, and print its key file",
         .details = "read and write need PATH, a directory below the cluster's root, or / for all files. max= sets a\n"
-                   "quota. The key file works once, and within an hour. See rgkv-security(7).\n\n"
+                   "quota. The key file works once, and within an hour. With reusable it can be copied and\n"
+                   "read-only, and works until you revoke it. See rgkv-security(7).\n\n"
                    "  (umask 077; rgkvfs invite web write projects/web > web.key)\n",
         .count_operands = command_invite_operands,
         .run = command_invite,

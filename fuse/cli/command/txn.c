@@ -7,21 +7,11 @@
 #include "fuse/cli/command/files.h"
 #include "fuse/cli/command/table.h"
 #include "fuse/cli/frame/patience.h"
+#include "fuse/cli/keys/commands.h"
 #include "fuse/virtual/txn/text.h"
 
-#define TXN_UNKNOWN 4
 #define BLOCK_BYTES 65536u
 #define STATE_BYTES_MAX 16384u /* A sentence may cite two quoted paths. */
-
-/* ENOTCONN and ECONNABORTED come from the kernel, when the mount has died. */
-static int exit_code_of(int number)
-{
-    if (number == ECANCELED)
-        return COMMAND_REFUSED;
-    if (number == ETIMEDOUT || number == ENOTCONN || number == ECONNABORTED)
-        return TXN_UNKNOWN;
-    return number == EHOSTDOWN || number == EKEYREJECTED ? COMMAND_DOWN : COMMAND_WRONG;
-}
 
 /* One write has at most one commit, so that each transaction has the whole time limit. */
 static size_t piece_bytes(struct bytes text)
@@ -72,7 +62,7 @@ static int report(int fd, int number)
     bool is_ok = !strncmp(state, "ok ", 3);
     if (!sentence) {
         fprintf(stderr, "rgkvfs: the mount has ended; the transaction may or may not be applied\n");
-        return TXN_UNKNOWN;
+        return TXN_STATUS_UNKNOWN;
     }
     if (is_ok && number)
         fprintf(stderr, "rgkvfs: %s\n", strerror(number));
@@ -82,7 +72,7 @@ static int report(int fd, int number)
         print_reason(sentence + 1, number);
     else
         return COMMAND_OK;
-    return exit_code_of(number);
+    return txn_status_of(number);
 }
 
 /* A write that ends with the word `commit` commits, so a line waits for its end unless it fills the block. */
@@ -135,7 +125,7 @@ static int copy_input(int fd, struct checker *checker)
 
 int command_txn(const struct invocation *in)
 {
-    patience_set_statuses(COMMAND_DOWN, TXN_UNKNOWN);
+    patience_set_statuses(COMMAND_DOWN, TXN_STATUS_UNKNOWN);
     int fd = reply_open(in->mount, "txn", O_RDWR), number = errno;
     if (fd < 0) {
         command_complain(in->mount, "txn", number);

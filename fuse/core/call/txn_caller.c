@@ -2,8 +2,6 @@
 
 #include <linux/capability.h>
 
-#include "kv/txn/txn.h"
-
 bool txn_checks_modes(const struct mount *m, const struct identity *caller)
 {
     if (caller->groups_unknown && !m->options->allow_other && !m->uid) /* An unseen caller must be root here. */
@@ -18,15 +16,7 @@ static uint8_t powers_of(const struct identity *caller)
            (identity_can(caller, CAP_FOWNER) ? TXN_FOWNER : 0);
 }
 
-static uint32_t depth_of(struct bytes path)
-{
-    uint32_t names = 0;
-    while (bytes_take_word(&path, "/").len)
-        names++;
-    return names;
-}
-
-void txn_request_caller(const struct mount *m, const struct identity *caller, struct bytes top, struct buf *out)
+struct txn_caller txn_caller_of(const struct mount *m, const struct identity *caller, struct bytes top)
 {
     const struct kv_attr *root = &m->inodes.root->last;
     struct txn_caller c = {.uid = caller->uid, .gid = caller->gid, .umask = caller->umask};
@@ -34,11 +24,17 @@ void txn_request_caller(const struct mount *m, const struct identity *caller, st
     c.powers = powers_of(caller);
     c.groups = c.checks_modes ? buf_bytes(&caller->groups) : BYTES_EMPTY;
     c.groups_unknown = caller->groups_unknown;
-    c.mount_depth = depth_of(top);
+    c.mount_depth = txn_path_depth(top);
     if (!top.len) {
         c.root_mode = root->mode;
         c.root_uid = root->uid;
         c.root_gid = root->gid;
     }
+    return c;
+}
+
+void txn_request_caller(const struct mount *m, const struct identity *caller, struct bytes top, struct buf *out)
+{
+    const struct txn_caller c = txn_caller_of(m, caller, top);
     txn_caller_put(out, &c);
 }

@@ -24,8 +24,6 @@ static void fs_init(void *userdata, struct fuse_conn_info *conn)
 }
 
 FIXED_REPLY(fs_bmap, EINVAL, size_t blocksize, uint64_t index)
-FIXED_REPLY(fs_ioctl, ENOTTY, unsigned cmd, void *arg, struct fuse_file_info *fi, unsigned flags, const void *in,
-            size_t in_bytes, size_t out_bytes)
 
 static void fs_poll(fuse_req_t req, fuse_ino_t ino, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
 {
@@ -173,6 +171,16 @@ static void route_copy(fuse_req_t req, fuse_ino_t in, off_t off_in, struct fuse_
         fs_copy(req, virtual_tree_of(in), in, fi_in, fi_out, off_in, len);
 }
 
+static void route_ioctl(fuse_req_t req, fuse_ino_t id, unsigned cmd, void *arg, struct fuse_file_info *fi,
+                        unsigned flags, const void *in, size_t in_bytes, size_t out_bytes)
+{
+    const struct virtual_tree *tree = virtual_tree_of(id);
+    if (tree && tree->ops.ioctl)
+        tree->ops.ioctl(req, id, cmd, arg, fi, flags, in, in_bytes, out_bytes);
+    else
+        fuse_reply_err(req, ENOTTY);
+}
+
 // clang-format off
 const struct fuse_lowlevel_ops ops_table = {
     .init = fs_init,
@@ -190,7 +198,7 @@ const struct fuse_lowlevel_ops ops_table = {
     .copy_file_range = route_copy,
     .statfs = fs_statfs,
     .bmap = fs_bmap,
-    .ioctl = fs_ioctl,
+    .ioctl = route_ioctl,
     NODE_OPS(ENTRY)
 };
 // clang-format on

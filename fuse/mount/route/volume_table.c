@@ -25,8 +25,12 @@ static void vol_init(void *userdata, struct fuse_conn_info *conn)
 }
 
 FIXED_REPLY(vol_flush, 0, struct fuse_file_info *fi)
-FIXED_REPLY(refuse_ioctl, ENOTTY, unsigned cmd, void *arg, struct fuse_file_info *fi, unsigned flags, const void *in,
-            size_t in_bytes, size_t out_bytes)
+
+static void route_ioctl(fuse_req_t req, fuse_ino_t id, unsigned cmd, void *arg, struct fuse_file_info *fi,
+                        unsigned flags, const void *in, size_t in_bytes, size_t out_bytes)
+{
+    ops_table.ioctl(req, id, cmd, arg, fi, flags, in, in_bytes, out_bytes);
+}
 
 static void vol_fsyncdir(fuse_req_t req, fuse_ino_t id, int datasync, struct fuse_file_info *fi)
 {
@@ -153,7 +157,7 @@ const struct fuse_lowlevel_ops volume_ops_table = {
     .forget = route_forget,
     .forget_multi = route_forget_multi,
     .statfs = vol_statfs,
-    .ioctl = refuse_ioctl,
+    .ioctl = route_ioctl,
 #define route_mkdir route_mkdir_or_snapshot /* For their ENTRY. */
 #define route_setxattr route_setxattr_or_mark
     NODE_OPS(ENTRY)

@@ -49,33 +49,12 @@ static void fail_with(struct txn_commit *c, int number, uint32_t line, const cha
     buf_release(&why);
 }
 
-static const char *sentence_of(enum rgkv_err err, uint32_t line)
-{
-    if (err == RGKV_FULL && line)
-        return "the extended attributes of a file may have 64 KiB";
-    if (err == RGKV_FULL)
-        return "a directory has reached its size limit, or the disk of a group is full: see .ctrl/status";
-    if (err == RGKV_NOT_FOUND)
-        return "no such file or directory";
-    if (err == RGKV_NOT_DIR)
-        return "a name in the path is not a directory; symbolic links are not followed";
-    if (err == RGKV_CROSS_SHARD)
-        return "the paths are in different shards; use put and rm, or stay below one top-level directory";
-    if (err == RGKV_CONFLICT)
-        return "the file is locked, and cannot leave its top-level directory until the lock is released";
-    if (err == RGKV_NOT_PERMITTED)
-        return "the operation is not permitted for this user, or for this kind of file";
-    return err == RGKV_CANCELLED ? "interrupted; nothing was applied" : rgkv_err_sentence(err);
-}
-
 /* `why` may be NULL. After EINTR a program would repeat its write, but the descriptor keeps its error. */
 static void fail(struct txn_commit *c, enum rgkv_err err, uint32_t line, const char *why)
 {
     if (err == RGKV_CANCELLED && call_of(c)->given_up)
         why = "a call before this one timed out, and the cluster still does not answer; nothing was applied";
-    bool has_own_sentence = why && *why && strcmp(why, rgkv_err_sentence(err)) != 0;
-    int number = err == RGKV_CANCELLED ? EHOSTDOWN : err == RGKV_CONFLICT ? EXDEV : rgkv_err_errno(err);
-    fail_with(c, number, line, has_own_sentence ? why : sentence_of(err, line));
+    fail_with(c, txn_error_number(err), line, txn_error_sentence(err, line, why));
 }
 
 /* ---- after the commit ---- */

@@ -5,6 +5,7 @@
 
 #include "fuse/virtual/control/control.h"
 #include "fuse/virtual/txn/commit.h"
+#include "fuse/virtual/txn/scan.h"
 
 #define TEXTS_BYTES_MAX (128u << 20) /* Of all open files together. */
 #define SMALL_TEXT_BYTES 16384u      /* Such a text is always accepted, so that no user can stop all others. */
@@ -21,6 +22,7 @@ struct txn_file {
     bool writing;    /* A write is in flight. */
     bool overlapped; /* Another write was refused meanwhile, so the text has a gap. */
     bool released;
+    struct buf scan_order; /* If it is not empty, a read carries it out (scan_order.h). */
 };
 
 struct write_call {
@@ -53,6 +55,7 @@ static void file_release(void *file)
     identity_release(&f->opener);
     txn_text_release(&f->text);
     buf_release(&f->why);
+    buf_release(&f->scan_order);
     fh_free(f->fh);
     mem_free(f);
 }
@@ -142,6 +145,7 @@ static void file_archive(struct archive *a, struct mount *m, void *file)
     archive_buf(a, 5, &f->why);
     ARCHIVE_NUMBER(a, 6, f->written);
     ARCHIVE_NUMBER(a, 7, f->base);
+    archive_buf(a, 8, &f->scan_order);
 }
 
 /* ---- read ---- */
@@ -165,6 +169,10 @@ static void txn_read(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, stru
 {
     struct txn_file *f = file_of(fi);
     struct buf text = {0};
+    if (f->scan_order.len) {
+        scan_run(req, buf_bytes(&f->scan_order), size);
+        return;
+    }
     if (!off || f->written)
         f->base = (uint64_t)off;
     f->written = false;
@@ -175,6 +183,17 @@ static void txn_read(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, stru
     size_t from = MIN((uint64_t)off - MIN(f->base, (uint64_t)off), text.len);
     fuse_reply_buf(req, (const char *)text.data + from, MIN(size, text.len - from));
     buf_release(&text);
+}
+
+static void txn_ioctl(fuse_req_t req, fuse_ino_t id, unsigned cmd, void *arg, struct fuse_file_info *fi, unsigned flags,
+                      const void *in, size_t in_bytes, size_t out_bytes)
+{
+    if (cmd != SCAN_ORDER_IOCTL || in_bytes != SCAN_ORDER_BYTES) {
+        fuse_reply_err(req, ENOTTY);
+        return;
+    }
+    buf_set(&file_of(fi)->scan_order, bytes_of(in, in_bytes));
+    fuse_reply_ioctl(req, 0, NULL, 0);
 }
 
 static void txn_poll(fuse_req_t req, fuse_ino_t id, struct fuse_file_info *fi, struct fuse_pollhandle *ph)
@@ -312,6 +331,7 @@ const struct virtual_tree txn_tree = {
     .ops.open = txn_open,
     .ops.read = txn_read,
     .ops.write = txn_write,
+    .ops.ioctl = txn_ioctl,
     .ops.poll = txn_poll,
     .ops.flush = txn_flush,
     .ops.release = txn_release,

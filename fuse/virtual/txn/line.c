@@ -108,6 +108,28 @@ static void join_names(struct bytes path, struct buf *out)
     }
 }
 
+/* `path` is the end of `typed`, and leads from the mount's root. */
+static void take_key(struct cursor *c, struct bytes typed, struct bytes path, const char *snapdir, struct buf *out)
+{
+    join_names(path, out);
+    if (!out->len)
+        return;
+    enum rgkv_err err = kv_key_check(buf_bytes(out));
+    if (is(key_top(buf_bytes(out)), CONTROL_DIR) || is(key_top(buf_bytes(out)), snapdir))
+        refuse_word(c, RGKV_NOT_PERMITTED, typed, "is a control file or a snapshot");
+    else if (err == RGKV_NAME_TOO_LONG)
+        refuse_word(c, err, typed, "is too long: a name may have 255 bytes, and a path 1024");
+    else if (err || memchr(typed.data, 0, typed.len))
+        refuse_word(c, RGKV_INVALID, typed, "has a .. or a NUL byte");
+}
+
+enum rgkv_err line_key_of(struct bytes path, const char *snapdir, struct buf *key, struct buf *why)
+{
+    struct cursor c = {.why = why};
+    take_key(&c, bytes_str("it"), path, snapdir, key);
+    return c.err;
+}
+
 static void normalize_path(struct cursor *c, struct bytes typed, struct buf *out)
 {
     struct bytes path = typed;
@@ -117,16 +139,9 @@ static void normalize_path(struct cursor *c, struct bytes typed, struct buf *out
         buf_printf(c->why, "; write a path relative to that");
         return;
     }
-    join_names(path, out);
-    enum rgkv_err err = kv_key_check(buf_bytes(out));
+    take_key(c, typed, path, c->names->snapdir, out);
     if (!out->len)
         refuse_word(c, RGKV_INVALID, typed, "names no file below the mount point");
-    else if (is(key_top(buf_bytes(out)), CONTROL_DIR) || is(key_top(buf_bytes(out)), c->names->snapdir))
-        refuse_word(c, RGKV_NOT_PERMITTED, typed, "is a control file or a snapshot");
-    else if (err == RGKV_NAME_TOO_LONG)
-        refuse_word(c, err, typed, "is too long: a name may have 255 bytes, and a path 1024");
-    else if (err || memchr(typed.data, 0, typed.len))
-        refuse_word(c, RGKV_INVALID, typed, "has a .. or a NUL byte");
 }
 
 static bool ends_with(struct bytes text, const char *end)

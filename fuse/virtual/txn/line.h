@@ -31,6 +31,8 @@ struct parsed_line {
 MUST_USE enum rgkv_err line_parse(struct bytes text, const struct mount_names *names, struct parsed_line *ret_line,
                                   struct buf *why);
 void parsed_line_release(struct parsed_line *l);
+/* Turns a path from the mount's root into its key, which is empty for the root. It has the errors of line_parse(). */
+MUST_USE enum rgkv_err line_key_of(struct bytes path, const char *snapdir, struct buf *key, struct buf *why);
 bool line_is_command(struct bytes word); /* Can a line begin with this word? */
 
 /* Appends the line for an error message. The value is left out, because it may be a secret. */

@@ -6,8 +6,8 @@
 
 struct bytes txn_key_in(struct bytes top, struct bytes path, struct buf *room)
 {
-    if (!top.len)
-        return path;
+    if (!top.len || !path.len)
+        return top.len ? top : path;
     buf_clear(room);
     buf_printf(room, "%.*s/%.*s", (int)top.len, (const char *)top.data, (int)path.len, (const char *)path.data);
     return buf_bytes(room);
@@ -21,7 +21,7 @@ static struct bytes owner_value(struct buf *room)
     return buf_bytes(room);
 }
 
-static struct txn_result put_lines(struct bytes lines, struct bytes top, struct buf *out)
+struct txn_result txn_put_lines(struct bytes lines, struct bytes top, struct buf *out)
 {
     struct buf room = {0}, room2 = {0};
     struct txn_result result = {0};
@@ -48,6 +48,32 @@ struct txn_result txn_request_data(const struct mount *m, struct bytes lines, co
     if (err)
         return (struct txn_result){.err = err};
     txn_request_caller(m, caller, key_bytes_of(&top), out);
-    struct txn_result result = put_lines(lines, key_bytes_of(&top), out);
+    struct txn_result result = txn_put_lines(lines, key_bytes_of(&top), out);
     return result.err ? result : (struct txn_result){.err = out->len > TXN_BYTES_MAX ? RGKV_TOO_LARGE : RGKV_OK};
+}
+
+int txn_error_number(enum rgkv_err err)
+{
+    return err == RGKV_CANCELLED ? EHOSTDOWN : err == RGKV_CONFLICT ? EXDEV : rgkv_err_errno(err);
+}
+
+const char *txn_error_sentence(enum rgkv_err err, uint32_t line, const char *why)
+{
+    if (why && *why && strcmp(why, rgkv_err_sentence(err)) != 0)
+        return why;
+    if (err == RGKV_FULL && line)
+        return "the extended attributes of a file may have 64 KiB";
+    if (err == RGKV_FULL)
+        return "a directory has reached its size limit, or the disk of a group is full: see .ctrl/status";
+    if (err == RGKV_NOT_FOUND)
+        return "no such file or directory";
+    if (err == RGKV_NOT_DIR)
+        return "a name in the path is not a directory; symbolic links are not followed";
+    if (err == RGKV_CROSS_SHARD)
+        return "the paths are in different shards; use put and rm, or stay below one top-level directory";
+    if (err == RGKV_CONFLICT)
+        return "the file is locked, and cannot leave its top-level directory until the lock is released";
+    if (err == RGKV_NOT_PERMITTED)
+        return "the operation is not permitted for this user, or for this kind of file";
+    return err == RGKV_CANCELLED ? "interrupted; nothing was applied" : rgkv_err_sentence(err);
 }

@@ -7,8 +7,14 @@
 
 /* The key of a line's path. It may borrow from `room`. */
 struct bytes txn_key_in(struct bytes top, struct bytes path, struct buf *room);
+/* Appends the lines with such keys. NAME_TOO_LONG with its line. */
+MUST_USE struct txn_result txn_put_lines(struct bytes lines, struct bytes top, struct buf *out);
 /* Appends the data. NAME_TOO_LONG with its line, TOO_LARGE, STALE. */
 MUST_USE struct txn_result txn_request_data(const struct mount *m, struct bytes lines, const struct identity *caller,
                                             struct buf *out);
+
+/* The errno and the sentence of a failed transaction. `why` is the client's own sentence, and may be NULL or "". */
+int txn_error_number(enum rgkv_err err);
+const char *txn_error_sentence(enum rgkv_err err, uint32_t line, const char *why);
 
 #endif

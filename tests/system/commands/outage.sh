@@ -67,6 +67,11 @@ start_all() {
     start "$1-volume-list" 2 "controller could not be reached" volume list "$m"
     start "$1-volume-set" 2 "controller could not be reached" volume set dir size=1G "$m"
     start "$1-txn" "2|4" "line 2: .*($outcome)" txn "$m"
+    start "$1-get" 2 "not answer|not be reached" get "$m/dir/key"
+    start "$1-put" "2|4" "not answer|$outcome" put "$m/dir/key" 1
+    start "$1-del" "2|4" "not answer|$outcome" del "$m/dir/key"
+    start "$1-export" 2 "not answer|not be reached" export "$m/dir"
+    start "$1-import" 2 "not answer|not be reached" import "$m/dir" <(echo '{"key":"k","value":""}')
     start "$1-watch" 2 "does not answer" watch "$m/dir"
     start "$1-backup" 75 "$outcome" backup "$m" -- true
     printf 'RGKVFS_BACKUP_%s\n' TOOL=tar "REPOSITORY=$work/archive" "MOUNT=$work/$1" >"$1.settings"

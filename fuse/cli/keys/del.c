@@ -1,0 +1,128 @@
+/* rgkvfs del: removes a key, or with --prefix a tree. The files of a tree go in transactions, page by page of a scan,
+ * and then its directories, from the bottom up. */
+#include "base/quote.h"
+#include "fuse/cli/keys/commands.h"
+#include "fuse/cli/keys/tree.h"
+#include "fuse/cli/keys/call.h"
+
+struct removal {
+    struct tree_reader reader;
+    struct keys_call *call;
+    struct buf files;        /* The keys of this page's files, each with a NUL. */
+    struct buf dirs;         /* Those of all directories, from the top down, each behind a NUL. */
+    size_t earlier_dirs_len; /* The part of `dirs` that earlier pages have added. */
+    unsigned batch_max;      /* The lines of the next transaction. */
+    struct buf room, text;
+};
+
+static int collect(struct tree_reader *r, const struct scan_entry *e)
+{
+    struct removal *d = CONTAINER_OF(r, removal, reader);
+    const struct bytes key = keys_key_below(d->call, e->path, &d->room);
+    const bool is_dir = e->attr.type == KV_DIR;
+    if (e->err || (is_dir && !e->is_removable)) {
+        buf_clear(&r->store->why);
+        quote_name(&r->store->why, key);
+        return FAILURE(&r->store->why, e->err ? rgkv_err_errno(e->err) : EACCES, ": %s",
+                       rgkv_err_sentence(e->err ? e->err : RGKV_DENIED));
+    }
+    if (is_dir)
+        buf_put_u8(&d->dirs, '\0');
+    buf_put(is_dir ? &d->dirs : &d->files, key);
+    if (!is_dir)
+        buf_put_u8(&d->files, '\0');
+    return 0;
+}
+
+/* Removes the files of the page. A transaction fails if somebody else has removed one of its files (ENOENT), or if two
+ * are hard links to one file (EINVAL). The page is then read again, and the next transaction is half as large. */
+static int remove_files(struct tree_reader *r, bool is_last)
+{
+    struct removal *d = CONTAINER_OF(r, removal, reader);
+    int number = 0;
+    for (struct bytes keys = buf_bytes(&d->files); !number && keys.len;) {
+        unsigned count = 0;
+        for (; count < d->batch_max && keys.len; count++)
+            keys_put_line(&d->text, "rm", bytes_take_field(&keys, '\0'), "");
+        number = keys_commit(d->call, &d->text);
+        d->batch_max = number ? MAX(count / 2, 1) : MIN(2 * d->batch_max, TXN_LINES_MAX);
+        r->repeats_page = number == ENOENT || (number == EINVAL && count > 1);
+    }
+    buf_clear(&d->files);
+    if (r->repeats_page)
+        d->dirs.len = d->earlier_dirs_len;
+    d->earlier_dirs_len = d->dirs.len;
+    return r->repeats_page ? 0 : number;
+}
+
+static int remove_dirs(struct removal *d)
+{
+    struct store *s = d->reader.store;
+    for (struct bytes rest = buf_bytes(&d->dirs); rest.len;) {
+        const size_t at = (size_t)((const uint8_t *)memrchr(rest.data, '\0', rest.len) - rest.data);
+        const struct bytes key = bytes_from(rest, at + 1);
+        const int number = s->remove_dir(s, key);
+        if (number == ENOTEMPTY) {
+            buf_clear(&s->why);
+            quote_name(&s->why, key);
+            buf_printf(&s->why, " has got new keys during the removal, so it stays");
+        }
+        if (number && number != ENOENT)
+            return number;
+        rest = bytes_first(rest, at);
+    }
+    return 0;
+}
+
+static int remove_tree(struct keys_call *c)
+{
+    struct removal d = {{c->store, c->key, .visit = collect, .end_page = remove_files}, c, .batch_max = TXN_LINES_MAX};
+    int number = tree_list(&d.reader);
+    if (number == ENOENT && d.reader.revision) /* Somebody else has finished the work. */
+        number = 0;
+    if (!number)
+        number = remove_dirs(&d);
+    buf_release(&d.files);
+    buf_release(&d.dirs);
+    buf_release(&d.room);
+    buf_release(&d.text);
+    return number;
+}
+
+static int remove_key(struct keys_call *c)
+{
+    struct buf text = {0};
+    if (c->options[KEYS_IF])
+        keys_put_line_with(&text, "if", c->key, "etag", c->options[KEYS_IF]);
+    keys_put_line(&text, "rm", c->key, "");
+    const int number = c->names_dir ? EISDIR : keys_commit(c, &text);
+    buf_release(&text);
+    return number == EISDIR ? STORE_FAIL(c->store, EISDIR, "it names a directory, which only --prefix removes")
+                            : number;
+}
+
+/* True if the last name of the path is "." or "..", which rm(1) refuses, too. */
+static bool ends_with_dots(const char *path)
+{
+    struct bytes rest = bytes_str(path), last = BYTES_EMPTY;
+    for (struct bytes name; (name = bytes_take_word(&rest, "/")).len;)
+        last = name;
+    return bytes_eq(last, bytes_str(".")) || bytes_eq(last, bytes_str(".."));
+}
+
+static int del(struct keys_call *c)
+{
+    if (!c->key.len || ends_with_dots(c->path))
+        return STORE_FAIL(c->store, EINVAL, "del removes neither the root nor a path that ends with a dot");
+    if (c->options[KEYS_TREE] && c->options[KEYS_IF])
+        return STORE_FAIL(c->store, EINVAL, "--if does not go with --prefix");
+    const int number = c->options[KEYS_TREE] ? remove_tree(c) : remove_key(c);
+    return number == ENOENT ? STORE_FAIL(c->store, ECANCELED, "no such key") : number;
+}
+
+int command_del(const struct invocation *in)
+{
+    static const struct keys_command command = {"[--prefix] KEY", 1u << KEYS_CLUSTER | 1u << KEYS_TREE | 1u << KEYS_IF,
+                                                .run = del};
+    return keys_run(&command, in);
+}

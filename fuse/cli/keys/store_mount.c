@@ -1,0 +1,254 @@
+/* The store through a mount. Each call has the time limit of patience.h. */
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include "fuse/cli/frame/patience.h"
+#include "fuse/cli/frame/reply.h"
+#include "fuse/cli/keys/store.h"
+#include "fuse/host/mount_table.h"
+
+/* The kernel passes a read of up to this size to the mount as one request, however its buffer is aligned. */
+#define REPLY_BYTES_MAX (252u << 10)
+
+struct mount_store {
+    struct store store;
+    struct mount_entry mount;
+    struct field snapdir;
+    int root_fd, txn_fd, scan_fd; /* -1 until they are needed. */
+    mode_t txn_umask;             /* The mount applies the umask that the process had when it opened `txn_fd`. */
+    bool owns_volume;
+    uint8_t reply[REPLY_BYTES_MAX];
+};
+
+static struct mount_store *mount_of_store(struct store *s) { return CONTAINER_OF(s, mount_store, store); }
+
+static int fail(struct store *s, int number)
+{
+    if (number == EHOSTDOWN)
+        return STORE_FAIL(s, number, PATIENCE_SILENT ". This says why: rgkvfs health");
+    return STORE_FAIL(s, number, "%s", number == ENOTCONN ? "the mount has ended" : strerror(number));
+}
+
+/* Like fail(), for a call that has changed nothing whatever its errno is. */
+static int fail_to_read(struct store *s, int number)
+{
+    fail(s, number == ETIMEDOUT ? EHOSTDOWN : number);
+    return number == ETIMEDOUT || number == ENOTCONN || number == ECONNABORTED ? EHOSTDOWN : number;
+}
+
+static void close_fd(int *fd)
+{
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
+
+/* ---- transactions ---- */
+
+/* Reads the sentence of a failed write from the line "ERRNO SENTENCE". The file refuses all further writes. */
+static int take_refusal(struct mount_store *m, int number)
+{
+    const ssize_t n = pread(m->txn_fd, m->reply, sizeof m->reply, 0);
+    struct bytes state = bytes_of(m->reply, (size_t)MAX(n, 0));
+    bytes_take_field(&state, ' ');
+    close_fd(&m->txn_fd);
+    if (!state.len)
+        return STORE_FAIL(&m->store, ENOTCONN, "the mount has ended; " PATIENCE_UNKNOWN);
+    buf_set(&m->store.why, bytes_take_field(&state, '\n'));
+    return number;
+}
+
+static int transact(struct store *s, struct bytes text)
+{
+    struct mount_store *m = mount_of_store(s);
+    struct patience p;
+    const mode_t mask = umask(0);
+    umask(mask);
+    if (mask != m->txn_umask)
+        close_fd(&m->txn_fd);
+    m->txn_umask = mask;
+    if (m->txn_fd < 0 && (m->txn_fd = reply_open(m->mount.path, "txn", O_RDWR)) < 0)
+        return errno == EROFS ? STORE_FAIL(s, EROFS, "the mount is read-only, or has the option ctrl=ro")
+                              : fail_to_read(s, errno);
+    while (text.len) {
+        patience_begin(&p, PATIENCE_CHANGES);
+        const ssize_t n = write(m->txn_fd, text.data, text.len);
+        const int number = patience_end(&p, n < 0 ? errno : 0);
+        if (number)
+            return take_refusal(m, number);
+        text = bytes_from(text, (size_t)n);
+    }
+    return 0;
+}
+
+/* ---- scans ---- */
+
+/* The owner of a volume answers writes from its memory, so the cluster may lack them until a sync. */
+static int open_for_scans(struct mount_store *m)
+{
+    struct patience p;
+    if (m->owns_volume) {
+        patience_begin(&p, PATIENCE_READS);
+        int fd = open(m->mount.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        const int number = patience_end(&p, fd < 0 || fsync(fd) ? errno : 0);
+        close_fd(&fd);
+        if (number)
+            return number;
+    }
+    m->scan_fd = reply_open(m->mount.path, "txn", O_RDONLY);
+    return m->scan_fd < 0 ? errno : 0;
+}
+
+static int send_order(struct mount_store *m, const struct scan_order *order, struct bytes *ret_reply)
+{
+    uint8_t room[SCAN_ORDER_BYTES] = {0};
+    struct patience p;
+    scan_order_put(&(struct buf){.data = room, .cap = sizeof room}, order);
+    patience_begin(&p, PATIENCE_READS);
+    const ssize_t n = ioctl(m->scan_fd, SCAN_ORDER_IOCTL, room) ? -1 : read(m->scan_fd, m->reply, sizeof m->reply);
+    *ret_reply = bytes_of(m->reply, (size_t)MAX(n, 0));
+    return patience_end(&p, n < 0 ? errno : n < (ssize_t)SCAN_REPLY_HEAD_BYTES ? EPROTO : 0);
+}
+
+static int ask(struct store *s, const struct scan_order *order, struct bytes *ret_reply)
+{
+    struct mount_store *m = mount_of_store(s);
+    int number = m->scan_fd < 0 ? open_for_scans(m) : 0;
+    if (!number)
+        number = send_order(m, order, ret_reply);
+    if (number == ENOTTY)
+        return STORE_FAIL(s, ENOTSUP, "the mount runs an older release: run rgkvfs upgrade");
+    if (number)
+        return fail_to_read(s, number);
+    number = (int)le_read(ret_reply->data, SCAN_REPLY_HEAD_BYTES);
+    *ret_reply = bytes_from(*ret_reply, SCAN_REPLY_HEAD_BYTES);
+    if (number)
+        buf_set(&s->why, *ret_reply);
+    return number == ETIMEDOUT ? EHOSTDOWN : number;
+}
+
+/* ---- ordinary calls ---- */
+
+int store_open_file(struct store *s, struct bytes key, int flags, mode_t mode)
+{
+    struct mount_store *m = mount_of_store(s);
+    const struct open_how how = {.flags = (unsigned)(flags | O_CLOEXEC),
+                                 .mode = mode,
+                                 .resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_XDEV};
+    char path[PATH_MAX];
+    if (m->root_fd < 0 && (m->root_fd = open(m->mount.path, O_PATH | O_CLOEXEC)) < 0)
+        return -1;
+    if (snprintf(path, sizeof path, "./%.*s", (int)key.len, key.len ? (const char *)key.data : "") >= PATH_MAX) {
+        errno = ENAMETOOLONG;
+        return -1;
+    }
+    return (int)syscall(SYS_openat2, m->root_fd, path, &how, sizeof how);
+}
+
+static int remove_dir(struct store *s, struct bytes key)
+{
+    const struct bytes parent = key_parent(key), last = bytes_from(key, parent.len + (parent.len > 0));
+    char name[KEY_COMPONENT_BYTES_MAX + 1];
+    struct patience p;
+    (void)snprintf(name, sizeof name, "%.*s", (int)last.len, (const char *)last.data);
+    patience_begin(&p, PATIENCE_CHANGES);
+    int dir = store_open_file(s, parent, O_PATH | O_DIRECTORY, 0);
+    const int number = patience_end(&p, dir < 0 || unlinkat(dir, name, AT_REMOVEDIR) ? errno : 0);
+    close_fd(&dir);
+    return number ? fail(s, number) : 0;
+}
+
+/* ---- open, close ---- */
+
+/* Resolves the longest beginning of `path` that exists, and that is at most `len` bytes long. Returns 0 or an errno,
+ * and leaves the length of that beginning in `*len`. */
+static int resolve_existing(const char *path, size_t *len, char ret_real[static PATH_MAX])
+{
+    for (;;) {
+        char *start = *len ? strndup(path, *len) : strdup(".");
+        const int number = !start ? ENOMEM : realpath(start, ret_real) ? 0 : errno;
+        free(start);
+        if ((number != ENOENT && number != ENOTDIR) || !*len)
+            return number;
+        const char *slash = memrchr(path, '/', *len - 1);
+        *len = slash ? (size_t)(slash - path) + 1 : 0;
+    }
+}
+
+/* The length of the path without its last name. */
+static size_t parent_len(const char *path)
+{
+    size_t len = strlen(path);
+    while (len > 1 && path[len - 1] == '/')
+        len--;
+    const char *slash = memrchr(path, '/', len);
+    return slash ? (size_t)(slash - path) + 1 : 0;
+}
+
+static bool find_entry(const char *real, struct mount_entry *ret_e)
+{
+    struct statx st;
+    bool found = false;
+    if (statx(AT_FDCWD, real, AT_STATX_DONT_SYNC, STATX_MNT_ID, &st))
+        return false;
+    struct mount_table table = mount_table_open();
+    while (!found && mount_table_next(&table, ret_e))
+        found = (uint64_t)ret_e->id == st.stx_mnt_id;
+    mount_table_close(&table);
+    return found && ret_e->rgkvfs;
+}
+
+static int read_options(struct mount_store *m)
+{
+    struct buf text = {0};
+    const int number = strcmp(m->mount.root, "/") ? ENOENT : reply_read(m->mount.path, "mount/options", &text);
+    m->snapdir = reply_field(buf_bytes(&text), "snapdir");
+    if (!strcmp(m->snapdir.text, "none"))
+        m->snapdir.text[0] = '\0';
+    const size_t prefix_bytes = strlen(reply_field(buf_bytes(&text), "prefix").text); /* It begins with a slash. */
+    m->store.top_bytes = prefix_bytes > 1 ? prefix_bytes : 0;
+    m->owns_volume = reply_has(buf_bytes(&text), "locks", "volume");
+    patience_extend(reply_number(buf_bytes(&text), "timeout"));
+    buf_release(&text);
+    if (number == ENOENT)
+        return STORE_FAIL(&m->store, ENOTSUP,
+                          "this mount has no .ctrl, as with ctrl=none or a bound directory: use ordinary tools, or add "
+                          "--cluster");
+    return number ? fail_to_read(&m->store, number) : 0;
+}
+
+static void close_store(struct store *s)
+{
+    struct mount_store *m = mount_of_store(s);
+    close_fd(&m->root_fd);
+    close_fd(&m->txn_fd);
+    close_fd(&m->scan_fd);
+    buf_release(&s->why);
+    mem_free(m);
+}
+
+int store_open_mount(const char *path, bool follows, struct store **ret_s, struct buf *key)
+{
+    struct mount_store *m = mem_zalloc(sizeof *m);
+    struct store *s = *ret_s = &m->store;
+    struct patience p;
+    char real[PATH_MAX];
+    *s = (struct store){transact, ask, remove_dir, close_store, .names = {m->mount.path, m->snapdir.text}};
+    m->root_fd = m->txn_fd = m->scan_fd = -1;
+    size_t len = follows ? strlen(path) : parent_len(path);
+    patience_begin(&p, PATIENCE_READS);
+    const int number = patience_end(&p, resolve_existing(path, &len, real));
+    if (number)
+        return fail_to_read(s, number);
+    if (!find_entry(real, &m->mount))
+        return STORE_FAIL(s, EINVAL,
+                          "this path is not below the mount point of an rgkvfs mount. Write it as /mnt/kv/app/key, or "
+                          "add --cluster to work without a mount");
+    s->is_stale = m->mount.is_stale;
+    buf_printf(key, "%s/%s", real + strlen(m->mount.path), path + len);
+    return read_options(m);
+}

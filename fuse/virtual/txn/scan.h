@@ -1,0 +1,11 @@
+/* The mount's side of scan_order.h. A scan obeys the reader's modes and mount table, as a transaction does. */
+#ifndef RGKV_FUSE_TXN_SCAN_H
+#define RGKV_FUSE_TXN_SCAN_H
+
+#include "fuse/core/call/call.h"
+#include "fuse/virtual/txn/scan_order.h"
+
+/* Answers a read of `size` bytes by carrying out the order, which it copies. */
+void scan_run(fuse_req_t req, struct bytes order, size_t size);
+
+#endif
