@@ -116,14 +116,17 @@ const char *poll_controller(const struct node *n)
     return at < known ? n->manifest.controllers[at] : n->options.controllers[at - known];
 }
 
-/* It is repeated, because any frame may be lost and a new leader may not have the name. */
+/* Sends this machine's host name. It is repeated, because any frame may be lost and a new leader may not have the name.
+ * A new view repeats it at once, since a controller that is still being founded drops it. */
 static void send_presence(struct node *n)
 {
-    if (!n->view.version || !n->options.host[0] || n->now_us < n->poll.presence_next_us)
+    bool is_due = n->now_us >= n->poll.presence_next_us || n->poll.presence_version != n->view.version;
+    if (!n->view.version || !n->options.host[0] || !is_due)
         return;
     struct msg m = {.kind = MSG_PRESENCE, .presence.node = n->manifest.node};
     memcpy(m.presence.host, n->options.host, sizeof(m.presence.host));
     n->poll.presence_next_us = n->now_us + PRESENCE_GAP_US;
+    n->poll.presence_version = n->view.version;
     node_send(n, poll_controller(n), &m);
 }
 

@@ -18,7 +18,8 @@ struct poll {
     unsigned silences;         /* Retransmissions of the request. */
     uint64_t round_trip_us;    /* Average time until that acknowledgement. */
     uint64_t replied_us;       /* Time of the last reply from the controller's leader. */
-    uint64_t presence_next_us; /* Earliest time for the next MSG_PRESENCE. */
+    uint64_t presence_next_us; /* Earliest time for the next MSG_PRESENCE, unless the view changes. */
+    uint64_t presence_version; /* Of the view at the last one. */
     enum poll_complaint complaint;
 };
 

@@ -26,6 +26,7 @@ eventually "the overview is short" fits "^cluster [0-9a-f]{16} .* can lose 1 mac
 soon "a running spare is called so" "^  twin +${node_addr[5]} +spare +[0-9]+% +400 MiB +now$"
 check_same "a machine is listed once" "$(grep -c "${node_addr[2]} " "$work/shown")" 1
 check "installers find the cluster" grep -q "^$(grep '^cluster ' "$m/.ctrl/mount/options") " "$m/.ctrl/status"
+eventually "the controller has stored the host name" lists "^machine ${node_addr[3]} host=m3 "
 machines_command heal 30m
 node_kill 3
 soon "equal host names come with the address" "twin \\(127.0.0.1:[0-9]+\\) replaces it"

@@ -57,11 +57,37 @@ static void frequent_reports_do_not_keep_a_node_at_a_dead_controller(void **stat
     }
 }
 
+static unsigned n_presences;
+
+static void count_presence(struct outside *w, uint64_t conn, const struct msg *m)
+{
+    n_presences += m->kind == MSG_PRESENCE;
+}
+
+/* A controller that is still being founded drops the name. A machine that died before it was repeated stayed nameless. */
+static void each_new_view_repeats_the_host_name(void **state)
+{
+    struct outside w = member();
+    struct ctrl_shard shards[4] = {0};
+    w.watch = count_presence;
+    start(&w);
+    strcpy(w.n->options.host, "kv1");
+    for (unsigned version = 1; version <= 3; version++) {
+        answer_poll(&w, (struct ctrl_view){.cluster = CLUSTER, .version = version, .nshards = 4, .shards = shards});
+        tick(&w, 100000);
+        assert_int_equal(n_presences, version);
+    }
+    report_often(&w, true);
+    assert_in_range(n_presences, 4, 7); /* Otherwise it is repeated every three seconds. */
+    stop(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_held_poll_shows_that_a_controller_leads),
         cmocka_unit_test(frequent_reports_do_not_keep_a_node_at_a_dead_controller),
+        cmocka_unit_test(each_new_view_repeats_the_host_name),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
