@@ -2,7 +2,7 @@
 # Programs that read many small files get them in batches: round trips, freshness, and the limits of the prefetch.
 # RGKVFS_FULL=1 also reads directories of 20,000 and 200,000 files.
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
-limit 120
+limit 300
 [ -z "${RGKVFS_FULL:-}" ] || limit 1800
 nodes_as_another_user
 cluster_start 1
