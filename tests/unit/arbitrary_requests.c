@@ -6,6 +6,7 @@
 #include "kv/lock/state.h"
 #include "kv/pin/protocol.h"
 #include "kv/rights.h"
+#include "kv/scan/protocol.h"
 #include "kv/txn/steps.h"
 #include "kv/usage/names.h"
 #include "kv/volume/owner_batches.h"
@@ -321,6 +322,49 @@ static void fill_batch(struct arbitrary *a, const struct kv *k, struct kv_reques
     q->within = q->within ? mostly(a, volume) : 0;
 }
 
+/* ---- scans ---- */
+
+static uint64_t any_leased_id(struct arbitrary *a) { return mostly(a, LEASED_SNAPSHOT_BIT + below(a, 2)); }
+
+static void put_scan(struct arbitrary *a)
+{
+    struct buf prefix = {0}, after = {0}, hidden = {0};
+    struct scan_request s = {.caller = any_caller(a), .applies_acls = one_in(a, 2), .has_values = !one_in(a, 4)};
+    s.snapshot = one_in(a, 2) ? any_leased_id(a) : 0;
+    s.names_max = (uint32_t)mostly(a, 1 + below(a, 20));
+    s.bytes_max = (uint32_t)mostly(a, one_in(a, 2) ? SCAN_PAGE_BYTES_MIN : UINT32_MAX);
+    s.continues = one_in(a, 2);
+    s.offset = s.continues && one_in(a, 2) ? any_number(a) : 0;
+    while (s.continues && !one_in(a, 3))
+        put_name(a, &after);
+    if (one_in(a, 4))
+        put_name(a, &prefix);
+    if (one_in(a, 4))
+        put_name(a, &hidden);
+    s.prefix = buf_bytes(&prefix);
+    s.after = buf_bytes(&after);
+    s.hidden = buf_bytes(&hidden);
+    scan_request_put(&a->data, &s);
+    buf_release(&prefix);
+    buf_release(&after);
+    buf_release(&hidden);
+}
+
+/* Some of the data is malformed. */
+static void fill_scan_or_lease(struct arbitrary *a, enum kv_op op)
+{
+    if (op == KV_SCAN) {
+        put_scan(a);
+    } else {
+        const enum snapshot_lease_action action = one_in(a, 2) ? SNAPSHOT_LEASE_TAKE : below(a, 4);
+        snapshot_lease_put(&a->data, &(struct snapshot_lease){action, any_leased_id(a)});
+    }
+    if (one_in(a, 8))
+        a->data.data[below(a, a->data.len)] ^= (uint8_t)(1u << below(a, 8));
+    if (one_in(a, 20))
+        a->data.len = below(a, a->data.len);
+}
+
 /* ---- requests ---- */
 
 static void fill_ranges(struct arbitrary *a, struct kv_request *q, unsigned n)
@@ -377,6 +421,8 @@ static void fill_data(struct arbitrary *a, const struct kv *k, struct kv_request
         fill_rename_step(a, q);
     } else if (op == KV_XATTR_SET || op == KV_XATTR_REMOVE || op == KV_XATTR_GET) {
         q->xattr_name = any_xattr(a, &a->data);
+    } else if (op == KV_SCAN || op == KV_SNAPSHOT_LEASE) {
+        fill_scan_or_lease(a, op);
     } else if (op == KV_WATCH_POLL) {
         watch_poll_put(&a->data, &(struct watch_poll){.after = any_number(a)});
     } else if (kv_op_is_watch(op) && one_in(a, 2)) {

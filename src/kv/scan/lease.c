@@ -16,8 +16,6 @@ static unsigned count_leased(const struct shard_catalog *c)
 static enum rgkv_err check_take(const struct op *o, uint64_t id)
 {
     const struct kv_request *q = o->q;
-    if (q->within && kv_ino_shard(q->within, o->k->nshards) != q->shard)
-        return RGKV_NOT_FOUND;
     if (catalog_find(o->k, q->shard, id))
         return RGKV_EXISTS;
     if (count_leased(&o->k->catalog->shards[q->shard]) >= LEASED_SNAPSHOTS_MAX)
@@ -31,6 +29,8 @@ enum rgkv_err snapshot_lease_execute(struct op *o)
     struct snapshot_lease l;
     if (!snapshot_lease_parse(o->q->data, &l))
         return RGKV_INVALID;
+    if (o->q->within && kv_ino_shard(o->q->within, o->k->nshards) != shard)
+        return RGKV_NOT_FOUND;
     if (l.action == SNAPSHOT_LEASE_DROP) {
         catalog_drop(o->k, shard, l.id);
         return RGKV_OK;

@@ -48,7 +48,8 @@ MUST_USE bool snapshot_lease_parse(struct bytes in, struct snapshot_lease *ret_l
 #define SCAN_PATH_BYTES_MAX 4096u
 
 /* The data of the request. Paths are borrowed, and lead from its key. The errors are those of a path's lookup, DENIED
- * for the key itself, and STALE if the shard lacks the snapshot. */
+ * for the key itself, and STALE if the shard lacks the snapshot, or if a directory has since been moved or closed so
+ * that the scan cannot go on without showing what the caller may not read. */
 struct scan_request {
     struct txn_caller caller;
     bool applies_acls;             /* Otherwise a file with an access control list counts by its safe mode. */

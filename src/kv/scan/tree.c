@@ -1,7 +1,7 @@
 /* The present is read as a snapshot at the shard's revision, so both take the same path.
  *
  * A page that continues a scan descends along `after` with the same checks as the first page, so a made-up position
- * reveals nothing. */
+ * reveals nothing. A page of a snapshot shows only what the caller could read then, or can read now. */
 #include "kv/scan/tree.h"
 
 #include "kv/expiry/lifetimes.h"
@@ -22,8 +22,9 @@ struct walk {
     struct buf value; /* Scratch. */
     struct buf *out;
     size_t out_bytes_max;
-    unsigned names_left;
-    bool is_full; /* The page has ended, and the scan has not. */
+    unsigned n_entries, names_max;
+    unsigned n_newer; /* The names that were skipped, because they are newer than the snapshot. */
+    bool is_full;     /* The page has ended, and the scan has not. */
 };
 
 /* A directory whose names are being visited. */
@@ -88,8 +89,7 @@ static void add_entry(struct walk *w, struct scan_entry e)
 {
     e.path = buf_bytes(&w->path);
     scan_entry_put(w->out, &e);
-    w->names_left -= w->names_left > 0;
-    w->is_full = !w->names_left || !data_room(w);
+    w->is_full = ++w->n_entries == w->names_max || !data_room(w);
 }
 
 static void add_file(struct walk *w, const struct kv_attr *parent, enum rgkv_err err, uint64_t offset)
@@ -106,6 +106,64 @@ static void add_file(struct walk *w, const struct kv_attr *parent, enum rgkv_err
             e.data = buf_bytes(&w->value);
     }
     add_entry(w, err ? (struct scan_entry){.err = err, .attr.type = m->attr.type} : e);
+}
+
+/* ---- the request's key ---- */
+
+/* True if the view has the directory with this number at its present path below `within`. */
+static bool was_within(struct walk *w, uint64_t ino)
+{
+    uint8_t room[KEY_BYTES_MAX];
+    struct bytes dentry = dentry_of_ino(w->op, ino, room);
+    for (struct meta *m = &w->at.meta; op_find(w->op, dentry, m); dentry = dentry_parent(w->op, dentry, room)) {
+        ino = m->attr.ino;
+        if (ino == w->op->q->within)
+            return true;
+        if (!old_row_find(&w->view, dentry, m, NULL) || m->attr.ino != ino)
+            return false;
+    }
+    return false;
+}
+
+/* Follows the request's key in the snapshot, with the checks of modes_allow_path(). Sets `w->at`, and the attributes
+ * of its directory. A directory that is named by its number gets a parent that allows nothing. */
+static enum rgkv_err find_top(struct walk *w, struct kv_attr *ret_parent)
+{
+    const struct txn_caller *c = &w->request.caller;
+    struct bytes path = w->op->q->key;
+    uint64_t ino;
+    const bool by_number = key_number(w->op->q->key, &ino, &path);
+    if (by_number ? !confine_allows_number(w->op, ino) : w->op->q->within != 0)
+        return RGKV_NOT_FOUND;
+    if (w->request.snapshot && w->op->q->within && !was_within(w, ino))
+        return RGKV_STALE;
+    w->at.meta.attr = modes_root(c);
+    enum rgkv_err err = by_number ? snapshot_find_dir(w->op, &w->view, ino, &w->at) : RGKV_OK;
+    *ret_parent = (struct kv_attr){.type = KV_DIR};
+    for (uint32_t depth = 0; !err && path.len; depth++) {
+        if (w->at.meta.attr.type != KV_DIR)
+            return RGKV_NOT_DIR;
+        if (is_barred(w) || ((by_number || depth >= c->mount_depth) && allow(w, MAY_SEARCH)))
+            return RGKV_DENIED;
+        *ret_parent = w->at.meta.attr;
+        err = snapshot_find_child(&w->view, w->at.prefix, bytes_take_field(&path, '/'), &w->at);
+    }
+    return err;
+}
+
+/* True if the caller may now list the directory `d` of the snapshot, by the same path. */
+static bool may_list_now(const struct walk *w, const struct directory *d)
+{
+    struct walk now = {.op = w->op, .request = w->request, .view = w->view};
+    struct bytes path = bytes_first(buf_bytes(&w->path), d->path_len);
+    struct kv_attr parent;
+    now.view.revision = w->op->k->shards[w->view.shard].revision;
+    bool may = !find_top(&now, &parent) && !check_access(&now);
+    while (may && path.len)
+        may = now.at.meta.attr.type == KV_DIR &&
+              !snapshot_find_child(&now.view, now.at.prefix, bytes_take_field(&path, '/'), &now.at) &&
+              !check_access(&now);
+    return may && now.at.meta.attr.ino == d->attr.ino;
 }
 
 /* ---- the tree ---- */
@@ -149,6 +207,15 @@ static void visit_name(struct walk *w, const struct directory *d, struct bytes n
         visit(w, &d->attr, BYTES_EMPTY, after);
 }
 
+/* Ends the page, because the names that the snapshot lacks cost time, too. A page without an entry can only make
+ * progress by showing such a name, and the modes of the snapshot give no right to that. */
+static void end_among_newer_names(struct walk *w, const struct directory *d)
+{
+    if (!w->n_entries && may_list_now(w, d))
+        add_entry(w, (struct scan_entry){.err = RGKV_NOT_FOUND});
+    w->is_full = true;
+}
+
 /* Visits the files behind `name`. Returns true if it has stopped at a directory, which is then in `w->at` and `name`.
  * The listing ends there, so that a deep tree does not keep one open for each level. */
 static bool visit_files(struct walk *w, const struct directory *d, struct buf *name)
@@ -164,8 +231,8 @@ static bool visit_files(struct walk *w, const struct directory *d, struct buf *n
         is_dir = exists && w->at.meta.attr.type == KV_DIR;
         if (exists && !is_dir)
             visit(w, &d->attr, BYTES_EMPTY, NULL);
-        else if (!exists && --w->names_left == 0) /* The names that the snapshot lacks cost time, too. */
-            add_entry(w, (struct scan_entry){.err = RGKV_NOT_FOUND});
+        else if (!exists && ++w->n_newer == SCAN_PAGE_NAMES_MAX)
+            end_among_newer_names(w, d);
     }
     snapshot_names_close(names);
     return is_dir;
@@ -188,30 +255,6 @@ static void visit_names(struct walk *w, const struct directory *d, struct bytes 
 
 /* ---- the request ---- */
 
-/* Follows the request's key in the snapshot, with the checks of modes_allow_path(). Sets `w->at`, and the attributes
- * of its directory. A directory that is named by its number gets a parent that allows nothing. */
-static enum rgkv_err find_top(struct walk *w, struct kv_attr *ret_parent)
-{
-    const struct txn_caller *c = &w->request.caller;
-    struct bytes path = w->op->q->key;
-    uint64_t ino;
-    const bool by_number = key_number(w->op->q->key, &ino, &path);
-    if (by_number ? !confine_allows_number(w->op, ino) : w->op->q->within != 0)
-        return RGKV_NOT_FOUND;
-    w->at.meta.attr = modes_root(c);
-    enum rgkv_err err = by_number ? snapshot_find_dir(w->op, &w->view, ino, &w->at) : RGKV_OK;
-    *ret_parent = (struct kv_attr){.type = KV_DIR};
-    for (uint32_t depth = 0; !err && path.len; depth++) {
-        if (w->at.meta.attr.type != KV_DIR)
-            return RGKV_NOT_DIR;
-        if (is_barred(w) || ((by_number || depth >= c->mount_depth) && allow(w, MAY_SEARCH)))
-            return RGKV_DENIED;
-        *ret_parent = w->at.meta.attr;
-        err = snapshot_find_child(&w->view, w->at.prefix, bytes_take_field(&path, '/'), &w->at);
-    }
-    return err;
-}
-
 static enum rgkv_err visit_top(struct walk *w, struct kv_reply *r)
 {
     const struct scan_request *s = &w->request;
@@ -230,7 +273,7 @@ static enum rgkv_err visit_top(struct walk *w, struct kv_reply *r)
         visit(w, &parent, s->prefix, s->continues ? &s->after : NULL);
     else
         enter(w, s->prefix, s->after);
-    return RGKV_OK;
+    return w->is_full && !w->n_entries ? RGKV_STALE : RGKV_OK;
 }
 
 enum rgkv_err read_scan(struct op *o, struct buf *out, struct kv_reply *r)
@@ -246,7 +289,7 @@ enum rgkv_err read_scan(struct op *o, struct buf *out, struct kv_reply *r)
         w.view.revision = snapshot->revision;
     const size_t before = out->len;
     w.out_bytes_max = before + MIN(w.request.bytes_max, DATA_BYTES_MAX);
-    w.names_left = MIN(w.request.names_max, SCAN_PAGE_NAMES_MAX);
+    w.names_max = MIN(w.request.names_max, SCAN_PAGE_NAMES_MAX);
     buf_grow(out, SCAN_PAGE_HEAD_BYTES);
     const enum rgkv_err err = visit_top(&w, r);
     scan_page_put(&(struct buf){.data = out->data + before, .cap = SCAN_PAGE_HEAD_BYTES},

@@ -138,7 +138,8 @@ void catalog_load(struct kv *k, uint32_t shard, struct scan *s)
         else if (id == LOSS_ID)
             c->lost_below = first;
         else
-            snapshot_insert(c, &(struct shard_snapshot){id, .revision = first, .held_bytes = second, until_us, indexed});
+            snapshot_insert(c,
+                            &(struct shard_snapshot){id, .revision = first, .held_bytes = second, until_us, indexed});
     }
 }
 
@@ -266,7 +267,8 @@ void catalog_drop(struct kv *k, uint32_t shard, uint64_t id)
         memmove(left_out, left_out + 1, (size_t)(c->left_out + --c->n_left_out - left_out) * sizeof(id));
         return;
     }
-    if (s->held_bytes && !MUTANT(leak))
+    /* A client may use an id twice, and the list may then still have the items of the first time. */
+    if ((s->held_bytes || snapshot_is_leased(id)) && !MUTANT(leak))
         gc_queue_release(k, shard, id, BYTES_EMPTY);
     c->held_bytes -= s->held_bytes;
     memmove(s, s + 1, (size_t)(c->snapshots + --c->n - s) * sizeof(*s));

@@ -266,6 +266,22 @@ static void a_credential_watches_only_within_the_number_of_its_directory(void **
                         (struct kv_request){.op = KV_WATCH, .key = bytes_str("projects/mail")}));
 }
 
+static void a_credential_scans_and_leases_only_within_the_number_of_its_directory(void **state)
+{
+    struct buf room[2] = {0};
+    const struct access_scope dir_is_missing = {.client = CLIENT, .numbers = true};
+    const struct kv_request lease = {.op = KV_SNAPSHOT_LEASE}, root = {.op = KV_SCAN};
+    assert_int_equal(narrowed("web read projects/web", &by_number, lease, room).within, by_number.dir);
+    assert_false(passes("web read projects/web", &dir_is_missing, lease));
+    assert_true(passes("all read", &whole, lease) && passes("all read", &whole, root));
+    assert_false(passes("web write projects/web", &by_number, root));
+    assert_false(passes("all write", &whole, (struct kv_request){.op = KV_SCAN, .key = bytes_str(LIST)}));
+    const struct kv_request q = narrowed("web read projects/web", &by_number,
+                                         (struct kv_request){.op = KV_SCAN, .key = bytes_str("projects/web/a")}, room);
+    assert_true(q.within == by_number.dir && bytes_eq(q.key, bytes_str(DIR "/a")));
+    buf_release(&room[0]);
+}
+
 static void a_key_has_read_leases_only_as_its_own_client(void **state)
 {
     struct buf room[2] = {0};
@@ -548,6 +564,7 @@ int main(void)
         cmocka_unit_test(only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts),
         cmocka_unit_test(a_key_has_read_leases_only_as_its_own_client),
         cmocka_unit_test(a_credential_watches_only_within_the_number_of_its_directory),
+        cmocka_unit_test(a_credential_scans_and_leases_only_within_the_number_of_its_directory),
         cmocka_unit_test(a_listing_of_locks_shows_a_key_its_directory_and_no_client_ids),
         cmocka_unit_test(a_key_for_all_files_does_not_reach_the_list),
         cmocka_unit_test(a_key_that_reads_can_settle_a_refused_change),

@@ -2,6 +2,7 @@
 #include "tests/unit/node_site.h"
 
 #include "kv/hold.h"
+#include "kv/scan/protocol.h"
 #include "kv/snapshot/fs_snapshot.h"
 #include "kv/txn/steps.h"
 
@@ -566,6 +567,46 @@ static void a_scoped_barrier_ignores_other_shards(void **state)
     assert_true(has_snapshot(s));
 }
 
+static enum rgkv_err carol_leases(struct site *s, uint32_t shard, enum snapshot_lease_action action)
+{
+    struct buf data = {0};
+    snapshot_lease_put(&data, &(struct snapshot_lease){action, LEASED_SNAPSHOT_BIT});
+    const enum rgkv_err err =
+        mount_request(s, CAROL, (struct kv_request){.op = KV_SNAPSHOT_LEASE, .shard = shard, .data = buf_bytes(&data)});
+    buf_release(&data);
+    return err;
+}
+
+static void a_leased_snapshot_waits_for_the_holds_of_its_shard_and_admits_no_new_one(void **state)
+{
+    struct site *s = *state;
+    const struct test_file f = hold(s, "f");
+    assert_int_equal(carol_leases(s, (f.shard + 1) % SHARDS, SNAPSHOT_LEASE_TAKE), RGKV_OK);
+    assert_int_equal(carol_leases(s, f.shard, SNAPSHOT_LEASE_TAKE), NO_REPLY);
+    assert_int_equal(mount_request(s, BOB, by_name(KV_PUT, name_near(true, 0), 1)), NO_REPLY);
+    assert_int_equal(mount_request(s, ALICE, by_number(KV_APPEND, f, HOLD)), RGKV_OK);
+    assert_int_equal(s->mounts[CAROL].err, NO_REPLY);
+    end_hold(s);
+    site_wait(s, MOMENT_US);
+    assert_true(s->mounts[CAROL].err == RGKV_OK && s->mounts[BOB].err == RGKV_OK);
+    assert_int_equal(carol_leases(s, f.shard, SNAPSHOT_LEASE_RENEW), RGKV_OK); /* Bob's hold is open. */
+    assert_int_equal(carol_leases(s, f.shard, SNAPSHOT_LEASE_DROP), RGKV_OK);
+}
+
+static void a_scan_of_a_held_file_waits(void **state)
+{
+    struct site *s = *state;
+    struct buf data = {0};
+    struct kv_request q = by_name(KV_SCAN, "f", 0);
+    scan_request_put(&data, &(struct scan_request){.has_values = true, .names_max = 1, .bytes_max = DATA_BYTES_MAX});
+    q.data = buf_bytes(&data);
+    hold(s, "f");
+    assert_int_equal(mount_request(s, BOB, q), NO_REPLY);
+    end_hold(s);
+    assert_int_equal(s->mounts[BOB].err, RGKV_OK);
+    buf_release(&data);
+}
+
 static unsigned n_snapshot_replies;
 
 static void count_snapshot_replies(struct outside *w, uint64_t conn, const struct msg *m)
@@ -655,6 +696,8 @@ int main(void)
         TEST(a_barrier_waits_for_open_holds_and_admits_no_new_one),
         TEST(a_barrier_waits_for_a_logged_hold),
         TEST(a_scoped_barrier_ignores_other_shards),
+        TEST(a_leased_snapshot_waits_for_the_holds_of_its_shard_and_admits_no_new_one),
+        TEST(a_scan_of_a_held_file_waits),
         TEST(a_drain_waits_and_the_gate_opens_if_no_barrier_follows),
         TEST(an_endless_hold_delays_a_barrier_only_for_seconds),
         TEST(a_freeze_waits_for_the_holds_of_its_shard),
