@@ -12,6 +12,7 @@
 #include "kv/volume/batch_apply.h"
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/credentials/credentials.h"
+#include "tests/sim/exports.h"
 #include "tests/sim/holds/holds.h"
 #include "tests/sim/lifetimes/lifetimes.h"
 #include "tests/sim/locks/locks.h"
@@ -404,6 +405,8 @@ enum rgkv_err __wrap_kv_apply(struct kv *k, const struct kv_command *c, struct k
         readers_applied(loop.sim, k, &c->request, ret_r);
     if (!err && loop.sim && loop.sim->holds)
         holders_applied(loop.sim, loop.machine->index, k, c, ret_r);
+    if (!err && c->kind == KV_REQUEST && loop.sim && loop.sim->exports)
+        exports_applied(loop.sim, k, &c->request, ret_r);
     if (!err && c->kind == KV_BARRIER && !ret_r->err && loop.sim && loop.sim->snapshots)
         snapshots_barrier_applied(loop.sim, k, c);
     if (!err && c->kind == KV_REQUEST && c->request.op == KV_EXPIRE && !ret_r->err && loop.sim && loop.sim->lifetimes)

@@ -142,6 +142,8 @@ static const char *print_summary(const struct sim_counts *c, uint64_t seeds, uin
         {"txn_steps", c->txn_steps}, {"bank_reads_cached", c->bank_reads_cached}, {"books_in_snapshots", c->books_in_snapshots},
         {"values_judged", c->values_judged}, {"values_excused", c->values_excused},
         {"values_in_snapshots", c->values_in_snapshots}, {"held_renames", c->held_renames},
+        {"exports", c->exports}, {"exports_abandoned", c->exports_abandoned}, {"exported_files", c->exported_files},
+        {"exported_values", c->exported_values}, {"exported_accounts", c->exported_accounts},
         {"watch_events", c->watch_events}, {"watch_resumes", c->watch_resumes}, {"watch_upgrades", c->watch_upgrades},
         {"tenant_changes", c->tenant_changes}, {"tenant_refusals", c->tenant_refusals}, {"quota_refusals", c->quota_refusals},
         {"tenant_dir_renames", c->tenant_dir_renames}, {"invites_exchanged", c->invites_exchanged}, {"keys_removed", c->keys_removed},

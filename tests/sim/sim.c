@@ -2,6 +2,7 @@
 #include "tests/sim/caching/caching.h"
 #include "tests/sim/credentials/credentials.h"
 #include "tests/sim/credentials/gates.h"
+#include "tests/sim/exports.h"
 #include "tests/sim/files.h"
 #include "tests/sim/growth/growth.h"
 #include "tests/sim/health/health.h"
@@ -29,6 +30,8 @@
 #define BANK_ONE_IN 4u
 #define HOLDS_ONE_IN 24u
 #define HOLDS_WITH_SNAPSHOTS_ONE_IN 6u
+#define EXPORTS_ONE_IN 6u
+#define EXPORTS_WITH_HOLDS_ONE_IN 2u
 #define WATCHES_ONE_IN 4u
 #define CREDENTIALS_ONE_IN 8u
 #define VOLUMES_ONE_IN 6u
@@ -194,6 +197,7 @@ void sim_free(struct sim *s)
     snapshots_free(s->snapshots);
     bank_free(s->bank);
     holders_free(s->holds);
+    exports_free(s->exports);
     watches_free(s->watches);
     gates_free(s->gates);
     credentials_free(s->credentials);
@@ -246,6 +250,7 @@ static void happen(struct sim *s, const struct sim_event *e)
     case SIM_WATCHES: watches_event(s); break;
     case SIM_BANK: bank_event(s, e); break;
     case SIM_HOLDS: holders_event(s, e); break;
+    case SIM_EXPORTS: exports_event(s, e); break;
     case SIM_GATE: gate_event(s, e); break;
     case SIM_CREDENTIALS: credentials_event(s, e); break;
     case SIM_MOVER: mover_event(s); break;
@@ -442,13 +447,14 @@ bool sim_has_locks_and_volumes(uint64_t seed) { return !has_credentials(seed) &&
 
 static void trace_plan(struct sim *s)
 {
-    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s%s%s%s",
+    sim_trace(s, "plan: machines=%u controllers=%u shards=%u snapshot=%lld chunk=%u delay=%llu%s%s%s%s%s%s%s%s%s%s%s%s%s%s%s",
               s->n_machines, s->n_controllers, s->nshards, (long long)s->snapshot_bytes, s->chunk_bytes,
               (unsigned long long)s->network.delay_max_us, s->files ? " files" : "", s->caches ? " caches" : "",
               s->credentials ? " credentials" : "", s->locks ? " locks" : "", s->readers ? " readers" : "",
               s->lifetimes ? " lifetimes" : "", s->mover ? " usage" : "", s->snapshots ? " snapshots" : "",
               s->bank ? " bank" : "", s->watches ? " watches" : "", s->volumes ? " volumes" : "",
-              s->growth ? " growth" : "", s->prehistory.format ? " prehistory" : "", s->holds ? " holds" : "");
+              s->growth ? " growth" : "", s->prehistory.format ? " prehistory" : "", s->holds ? " holds" : "",
+              s->exports ? " exports" : "");
 }
 
 bool sim_run(struct sim *s, uint64_t fault_us)
@@ -479,6 +485,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             volumes_begin(s);
         if (sim_one_in(s->seed, "has holds", s->snapshots ? HOLDS_WITH_SNAPSHOTS_ONE_IN : HOLDS_ONE_IN))
             holders_begin(s);
+        if (sim_one_in(s->seed, "has exports", s->holds ? EXPORTS_WITH_HOLDS_ONE_IN : EXPORTS_ONE_IN))
+            exports_begin(s);
         trace_plan(s);
         if (s->growth)
             growth_sim_run_steps(s);
@@ -491,6 +499,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         volumes_run_faults(s);
     if (s->failed || !calm_down(s) || !upgrade_ends(s) || !growth_ends(s))
         return sim_end(s);
+    if (s->exports)
+        exports_run_calm(s);
     if (s->volumes)
         volumes_run_calm(s);
     if (s->locks)
@@ -512,6 +522,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
     if (s->holds)
         holders_run_calm(s);
     last_moves_run(s);
+    if (s->exports)
+        exports_end(s);
     if (s->holds)
         holders_end(s);
     if (s->prehistory.format)
@@ -532,6 +544,8 @@ bool sim_run(struct sim *s, uint64_t fault_us)
         readers_end(s);
     if (s->locks)
         mounts_end(s);
+    if (s->exports || s->credentials)
+        exports_check_leases_end(s);
     if (s->snapshots)
         snapshots_end(s);
     if (sim_end(s))

@@ -13,6 +13,7 @@
  *   snapshots/    snapshots of the file system (snapshots.h)
  *   txns/         transactions between accounts in several shards (bank.h), and of all verbs against a model (verbs.h)
  *   credentials/  mounts with credentials and quotas, behind the daemon's gate (credentials.h)
+ *   exports.c     clients that read whole shards under leased snapshots (exports.h)
  *   holds/        mounts that write values in parts, beside their readers (holds.h)
  *   lifetimes/    mounts whose files expire or end with them (lifetimes.h)
  *   watches/      a mount that watches the changes of all others (watches.h)
@@ -69,6 +70,7 @@ enum sim_event_kind {
     SIM_DIRECTED, SIM_MEMBERS, SIM_CLOSED, SIM_RESTART, SIM_ENDED, SIM_UPGRADE, SIM_LOCKS, SIM_READERS, SIM_SNAPSHOTS, SIM_VERIFY, SIM_DIGESTED, SIM_LIFETIMES,
     SIM_BANK, SIM_WATCHES, SIM_GATE, SIM_CREDENTIALS, SIM_VERBS, SIM_MOVER, SIM_VOLUMES, SIM_SIZED, SIM_INSPECTED,
     SIM_HOLDS,
+    SIM_EXPORTS,
 };
 struct sim_parcel {            /* a frame on its way, as its receivers will see it */
     unsigned refs;
@@ -614,6 +616,7 @@ struct sim_counts {
     uint64_t txns_committed, txns_refused, txns_unknown, txn_steps, bank_reads_cached, books_in_snapshots;
     uint64_t values_judged, values_excused; /* Reads of the files of holds/, without and with a value that has an excuse. */
     uint64_t values_in_snapshots, held_renames;
+    uint64_t exports, exported_files, exported_values, exported_accounts, exports_abandoned;
     uint64_t expired_files, ephemeral_files;
     uint64_t watch_events, watch_resumes, watch_upgrades;
     uint64_t usage_recounts, usage_renames, limit_refusals, acknowledged_writes;
@@ -661,6 +664,7 @@ struct sim {
     struct sim_readers *readers; /* NULL: it has no readers. */
     struct sim_snapshots *snapshots; /* NULL: it takes no snapshots. */
     struct sim_bank *bank;     /* NULL: it runs no transactions. */
+    struct sim_exports *exports; /* NULL: nobody exports a shard. */
     struct sim_holds *holds;   /* NULL: no mount writes values in parts. */
     struct sim_lifetimes *lifetimes; /* NULL: no file has a lifetime. */
     struct sim_watches *watches; /* NULL: nobody watches. */

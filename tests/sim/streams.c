@@ -23,9 +23,9 @@ void sim_streams_init(struct sim *s)
 static struct {
     const char *name;
     bool is_always_true;
-} choices[] = {{"has caches"},  {"has credentials"},  {"has files"},   {"has growth"},
-               {"has usage"},   {"has verification"}, {"has watches"}, {"has extents"},
-               {"has volumes"}, {"has prehistory"},   {"has holds"},   {"has snapshots"}};
+} choices[] = {{"has caches"},       {"has credentials"}, {"has files"},   {"has growth"},  {"has usage"},
+               {"has verification"}, {"has watches"},     {"has extents"}, {"has volumes"}, {"has prehistory"},
+               {"has holds"},        {"has snapshots"},   {"has exports"}};
 
 bool sim_insist_on(const char *workload)
 {

@@ -49,6 +49,7 @@ struct tenant {
     struct kv_upload upload;  /* id 0: none is open. */
     uint64_t free_number;     /* From KV_NUMBERS. */
     uint64_t token, revision; /* Of its lock session, and of its watch. */
+    uint64_t snapshot;        /* The leased one that it scans, or 0. */
     bool redeemed;
 };
 

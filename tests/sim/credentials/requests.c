@@ -5,6 +5,7 @@
 #include "kv/damage/protocol.h"
 #include "kv/lock/listing.h"
 #include "kv/root.h"
+#include "kv/scan/protocol.h"
 #include "kv/txn/txn.h"
 #include "kv/watch/protocol.h"
 #include "tests/sim/credentials/model.h"
@@ -16,14 +17,17 @@
 const char *const tenant_files[6] = {"a", "b", "c", "d/a", "e/a", "loan/f"};
 
 static const enum kv_op ops[] = {
-    KV_PUT,          KV_PUT,         KV_PUT,         KV_PUT,          KV_APPEND,       KV_APPEND,    KV_PATCH,
-    KV_PATCH,        KV_DELETE,      KV_DELETE,      KV_SETATTR,      KV_MKDIR,        KV_RMDIR,     KV_SYMLINK,
-    KV_RENAME,       KV_RENAME,      KV_EXCHANGE,    KV_HARD_LINK,    KV_NUMBERS,      KV_TXN,       KV_TXN,
-    KV_TXN,          KV_UPLOAD_OPEN, KV_UPLOAD_DROP, KV_UPLOAD_WRITE, KV_UPLOAD_WRITE, KV_XATTR_SET, KV_XATTR_SET,
-    KV_XATTR_REMOVE, KV_XATTR_GET,   KV_XATTR_LIST,  KV_STAT,         KV_STAT,         KV_GET,       KV_GET,
-    KV_LIST,         KV_LIST,        KV_LOCK,        KV_LOCK_CLOSE,   KV_LOCK_LIST,    KV_WATCH,     KV_WATCH_JOIN,
-    KV_WATCH_POLL,   KV_LOCK_END,    KV_EXPIRE,      KV_TMPFILE,      KV_PIN,          KV_PIN,       KV_UNPIN,
-    KV_PIN_RENEW,    KV_PIN_POLL,    KV_DAMAGE_LIST,
+    KV_PUT,          KV_PUT,         KV_PUT,         KV_PUT,          KV_APPEND,
+    KV_APPEND,       KV_PATCH,       KV_PATCH,       KV_DELETE,       KV_DELETE,
+    KV_SETATTR,      KV_MKDIR,       KV_RMDIR,       KV_SYMLINK,      KV_RENAME,
+    KV_RENAME,       KV_EXCHANGE,    KV_HARD_LINK,   KV_NUMBERS,      KV_TXN,
+    KV_TXN,          KV_TXN,         KV_UPLOAD_OPEN, KV_UPLOAD_DROP,  KV_UPLOAD_WRITE,
+    KV_UPLOAD_WRITE, KV_XATTR_SET,   KV_XATTR_SET,   KV_XATTR_REMOVE, KV_XATTR_GET,
+    KV_XATTR_LIST,   KV_STAT,        KV_STAT,        KV_GET,          KV_GET,
+    KV_LIST,         KV_LIST,        KV_LOCK,        KV_LOCK_CLOSE,   KV_LOCK_LIST,
+    KV_WATCH,        KV_WATCH_JOIN,  KV_WATCH_POLL,  KV_LOCK_END,     KV_EXPIRE,
+    KV_TMPFILE,      KV_PIN,         KV_PIN,         KV_UNPIN,        KV_PIN_RENEW,
+    KV_PIN_POLL,     KV_DAMAGE_LIST, KV_SCAN,        KV_SCAN,         KV_SNAPSHOT_LEASE,
 };
 
 static bool one_in(struct sim *s, unsigned n) { return credentials_draw(s, n) == 0; }
@@ -248,6 +252,33 @@ static void draw_xattr(struct sim *s, struct tenant_slot *slot, struct drawn_req
     r->q.data = r->q.op == KV_XATTR_SET ? bytes_str("value") : BYTES_EMPTY;
 }
 
+/* A tenant knows at most one leased snapshot. Other shards are outside. */
+static void draw_snapshot_lease(struct sim *s, struct tenant_slot *slot, struct drawn_request *r)
+{
+    struct snapshot_lease l = {SNAPSHOT_LEASE_TAKE, prng_next(&s->credentials->prng) | LEASED_SNAPSHOT_BIT};
+    if (slot->tenant->snapshot)
+        l = (struct snapshot_lease){one_in(s, 2) ? SNAPSHOT_LEASE_RENEW : SNAPSHOT_LEASE_DROP, slot->tenant->snapshot};
+    slot->changes = false;
+    slot->outside = s->nshards > 1 && one_in(s, 4);
+    r->q.shard = (r->q.shard + slot->outside) % s->nshards;
+    snapshot_lease_put(&r->data, &l);
+}
+
+static void draw_scan(struct sim *s, struct tenant_slot *slot, struct drawn_request *r)
+{
+    static const char *const positions[] = {"d", "loan", "loan/f", "..", "../d"};
+    struct scan_request scan = {.has_values = true,
+                                .snapshot = one_in(s, 3) ? 0 : slot->tenant->snapshot,
+                                .names_max = 1 + credentials_draw(s, 8),
+                                .bytes_max = SCAN_PAGE_BYTES_MIN,
+                                .continues = one_in(s, 3)};
+    scan.after = scan.continues ? bytes_str(positions[credentials_draw(s, ARRAY_LEN(positions))]) : BYTES_EMPTY;
+    slot->outside = one_in(s, 8); /* The root. */
+    if (!slot->outside)
+        r->q.key = draw_name(s, slot, one_in(s, 4) ? NAME_FILE : NAME_DIR, r->keys[0]);
+    scan_request_put(&r->data, &scan);
+}
+
 static void draw_change(struct sim *s, struct tenant_slot *slot, struct drawn_request *r)
 {
     struct kv_request *q = &r->q;
@@ -321,6 +352,9 @@ static void draw_change(struct sim *s, struct tenant_slot *slot, struct drawn_re
         slot->changes = false;
         q->key = draw_name(s, slot, NAME_DIR, r->keys[0]);
         break;
+    case KV_SNAPSHOT_LEASE:
+        draw_snapshot_lease(s, slot, r);
+        break;
     case KV_EXPIRE: /* Only a leader may send it. */
         slot->outside = true;
         q->flags = KV_IF_INO;
@@ -357,6 +391,9 @@ static void draw_read(struct sim *s, struct tenant_slot *slot, struct drawn_requ
     case KV_DAMAGE_LIST:
         slot->outside = true;
         damage_cursor_put(&r->data, &(struct damage_cursor){0});
+        return;
+    case KV_SCAN:
+        draw_scan(s, slot, r);
         return;
     case KV_WATCH_JOIN:
         q->key = draw_name(s, slot, NAME_DIR, r->keys[0]);
@@ -408,8 +445,11 @@ void request_learn(struct tenant *t, const struct client_effect *e)
 {
     const struct kv_request *q = e->request;
     const struct kv_attr *a = &e->reply->attr;
+    struct snapshot_lease lease;
     learn_upload(t, q, e->reply);
-    if (q->op == KV_NUMBERS) {
+    if (q->op == KV_SNAPSHOT_LEASE && snapshot_lease_parse(q->data, &lease)) {
+        t->snapshot = lease.action == SNAPSHOT_LEASE_DROP ? 0 : lease.id;
+    } else if (q->op == KV_NUMBERS) {
         t->free_number = a->ino;
     } else if (q->op == KV_WATCH) {
         t->revision = a->version;

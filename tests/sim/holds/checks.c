@@ -154,3 +154,14 @@ void holders_check_snapshot(struct sim *s, uint64_t id)
     }
     buf_release(&room);
 }
+
+bool holders_check_export(struct sim *s, struct bytes path, struct bytes contents)
+{
+    for (unsigned i = 0; i < PATHS; i++) {
+        if (bytes_eq(path, bytes_str(s->holds->paths[i]))) {
+            value_check_contents(s, contents, "an export");
+            return true;
+        }
+    }
+    return false;
+}

@@ -23,5 +23,6 @@ void holders_applied(struct sim *s, unsigned machine, const struct kv *k, const 
                      const struct kv_result *r);
 void holders_elected(struct sim *s, unsigned machine, uint64_t gid);
 void holders_check_snapshot(struct sim *s, uint64_t id);
+bool holders_check_export(struct sim *s, struct bytes path, struct bytes contents); /* False: it is another file. */
 
 #endif

@@ -213,6 +213,21 @@ void book_check_read(struct sim *s, unsigned teller, const struct errand *read, 
         check_receipt(s, read, i, !e->err && lists(e->reply->data, read->book->receipts[i]), e->cached);
 }
 
+uint64_t bank_moment(struct sim *s) { return ++s->bank->moment; }
+
+bool bank_check_export(struct sim *s, uint64_t began_at, const struct scan_entry *e)
+{
+    const struct kv_reply reply = {.attr = e->attr, .data = e->data};
+    for (unsigned i = 0; i < s->bank->n_books * ACCOUNTS; i++) {
+        const struct errand read = {s->bank->books[i / ACCOUNTS], KV_GET, i % ACCOUNTS, began_at};
+        if (bytes_eq(e->path, bytes_str(read.book->accounts[read.index]))) {
+            book_check_read(s, TELLERS - 1, &read, &(struct client_effect){.reply = &reply});
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- a whole book at one moment ---- */
 
 static void check_whole(struct sim *s, const struct book *book, const struct ledger ledgers[ACCOUNTS], const char *when)
