@@ -8,6 +8,7 @@
  *     fuzz_rows       rows of snapshots and moving shards, and the machines that are opened on them
  *     fuzz_text       what is written to control files
  *     fuzz_txn        the text of transactions, in pieces
+ *     fuzz_import     the input of `rgkvfs import`, and the lines of an export
  *     fuzz_stream     frames in pieces
  *     fuzz_options    command lines, of rgkvd and (FUZZ_MOUNT) rgkvfs
  *     fuzz_key        key files, and handshakes
