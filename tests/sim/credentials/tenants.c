@@ -39,6 +39,8 @@ static bool is_refusal(enum kv_op op, enum rgkv_err err)
 {
     if (op == KV_WATCH_JOIN && err == RGKV_NO_DATA) /* The shard has no history. */
         return true;
+    if (op == KV_SCAN && err == RGKV_STALE) /* The lease has ended. */
+        return true;
     return err == RGKV_NOT_PERMITTED || err == RGKV_NOT_FOUND || err == RGKV_INVALID || err == RGKV_QUOTA ||
            call_is_outage(err) || call_is_unknown(err);
 }
