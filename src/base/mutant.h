@@ -401,6 +401,7 @@
     X(hold_txn_unheld,       "P154: a transaction does not wait for a held file")                                \
     X(hold_rename_unheld,    "P154: a rename to another shard ignores the file's hold")                          \
     X(hold_barrier_unheld,   "P154: a snapshot's barrier does not wait for holds")                               \
+    X(hold_export_unheld,    "P162: a leased snapshot does not wait for holds")                                  \
     X(hold_freeze_unheld,    "P154: a shard's freeze does not wait for holds")                                   \
     X(hold_leader_only,      "P154: only the leader notes a hold")                                               \
     X(hold_notice_once,      "P154: a client does not repeat the notice that ends a hold")                       \

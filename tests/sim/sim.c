@@ -31,7 +31,6 @@
 #define HOLDS_ONE_IN 24u
 #define HOLDS_WITH_SNAPSHOTS_ONE_IN 6u
 #define EXPORTS_ONE_IN 6u
-#define EXPORTS_WITH_HOLDS_ONE_IN 2u
 #define WATCHES_ONE_IN 4u
 #define CREDENTIALS_ONE_IN 8u
 #define VOLUMES_ONE_IN 6u
@@ -485,7 +484,7 @@ bool sim_run(struct sim *s, uint64_t fault_us)
             volumes_begin(s);
         if (sim_one_in(s->seed, "has holds", s->snapshots ? HOLDS_WITH_SNAPSHOTS_ONE_IN : HOLDS_ONE_IN))
             holders_begin(s);
-        if (sim_one_in(s->seed, "has exports", s->holds ? EXPORTS_WITH_HOLDS_ONE_IN : EXPORTS_ONE_IN))
+        if (s->holds || sim_one_in(s->seed, "has exports", EXPORTS_ONE_IN))
             exports_begin(s);
         trace_plan(s);
         if (s->growth)

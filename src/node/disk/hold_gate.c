@@ -347,7 +347,7 @@ enum hold_verdict hold_gate_check(struct node *n, struct replica *r, const struc
     g->is_retry = false;
     if (*wait && (*wait)->wakes == wakes_of(r))
         return HOLD_WAITS;
-    if (takes_snapshot(q))
+    if (takes_snapshot(q) && !MUTANT(hold_export_unheld))
         return check_snapshot(n, r, q->shard, wait);
     if ((holds_are_known(r) && !q->hold && !has_holds(r, q->shard)) || !may_concern_holds(q))
         return HOLD_PASSES;

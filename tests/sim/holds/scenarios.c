@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "tests/sim/bed.h"
+#include "tests/sim/exports.h"
 #include "tests/sim/holds/model.h"
 #include "tests/sim/outages.h"
 #include "tests/sim/snapshots/model.h"
@@ -253,6 +254,18 @@ static void busy_writers_and_snapshots(struct sim *s)
     check(s, s->counts.values_in_snapshots == 2 * PATHS, "both snapshots have all files");
 }
 
+static void busy_writers_and_exports(struct sim *s)
+{
+    begin_busy_writers(s);
+    exports_begin(s);
+    pass(s, 8000);
+    exports_end(s);
+    end(s);
+    check(s, s->counts.exported_values, "an export has a busy file");
+    for (unsigned i = 0; i < WRITERS; i++)
+        check_longest(s, i, 1500);
+}
+
 static void busy_writers_and_moves(struct sim *s)
 {
     begin_busy_writers(s);
@@ -282,5 +295,6 @@ const struct scenario scenarios_holds[] = {
     {"HO8", "Shards move between the values of busy writers", 9, -1, SCRIPT(busy_writers_and_moves), .nshards = 3},
     {"HO9", "A transaction waits for a held file in another shard", 6, -1, SCRIPT(held_file_at_participant)},
     {"HO10", "A holder's rename takes no file that another client holds", 6, -1, SCRIPT(holders_rename_in_turn)},
+    {"HO11", "Exports beside busy writers have whole values", 6, -1, SCRIPT(busy_writers_and_exports), .nshards = 3},
     {0},
 };
