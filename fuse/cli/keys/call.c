@@ -10,6 +10,7 @@
 #include "base/quote.h"
 #include "fuse/cli/frame/patience.h"
 #include "fuse/cli/keys/commands.h"
+#include "fuse/host/mount_table.h"
 #include "fuse/virtual/txn/doubts.h"
 #include "fuse/virtual/txn/request.h"
 
@@ -33,7 +34,8 @@ static const struct option all_options[KEYS_OPTIONS] = {
     [KEYS_OVERWRITE] = {"overwrite"},
 };
 
-/* `argv` begins with the command's name. Returns false and a sentence if the arguments are wrong. */
+/* Parses the options and operands into `c`. `argv` begins with the command's name. Returns false, with a message in
+ * `why`, if the arguments are wrong. */
 static bool parse(const struct keys_command *v, int argc, char **argv, struct keys_call *c, struct buf *why)
 {
     struct option options[KEYS_OPTIONS + 1] = {0}, *end = options;
@@ -45,9 +47,9 @@ static bool parse(const struct keys_command *v, int argc, char **argv, struct ke
         if (found == ':')
             return FAILURE(why, false, "%s needs a value", argv[optind - 1]);
         if (found < OPTION_BASE && optopt && optopt < OPTION_BASE)
-            return FAILURE(why, false, "-%c is no option; write -- before an argument that begins with a dash", optopt);
+            return FAILURE(why, false, "-%c is not an option; write -- before an argument with a leading dash", optopt);
         if (found < OPTION_BASE)
-            return FAILURE(why, false, "%s is no option of this command", argv[optind - 1]);
+            return FAILURE(why, false, "%s is not an option of this command", argv[optind - 1]);
         c->options[found - OPTION_BASE] = optarg ? optarg : "";
     }
     if (optind == argc || argc - optind > 1 + v->takes_operand)
@@ -72,6 +74,18 @@ int txn_status_of(int number)
     return number == EHOSTDOWN || number == EKEYREJECTED ? TXN_STATUS_DOWN : TXN_STATUS_WRONG;
 }
 
+/* True if the absolute path begins with the mount point of an rgkvfs mount. It asks no mount. */
+static bool is_on_mount(const char *path)
+{
+    struct mount_table table = mount_table_open();
+    struct mount_entry e;
+    bool found = false;
+    while (!found && mount_table_next(&table, &e))
+        found = e.rgkvfs && text_starts(path, e.path) && strchr("/", path[strlen(e.path)]);
+    mount_table_close(&table);
+    return found;
+}
+
 static int open_store(const struct keys_command *v, struct keys_call *c, struct buf *key)
 {
     struct buf typed = {0};
@@ -82,6 +96,10 @@ static int open_store(const struct keys_command *v, struct keys_call *c, struct 
         number = store_open_stale(c->options[KEYS_STALE], &c->store);
     else
         number = store_open_mount(c->path, v->follows, &c->store, &typed);
+    if (!number && !typed.len && *c->path == '/' && is_on_mount(c->path))
+        number = STORE_FAIL(c->store, EINVAL, "with --cluster or --stale, write the key without the mount point");
+    if (!number && c->options[KEYS_IF] && !txn_etag_valid(bytes_str(c->options[KEYS_IF])))
+        number = STORE_FAIL(c->store, EINVAL, "--if needs an etag, as rgkvfs get --json prints it");
     if (!typed.len)
         buf_put(&typed, bytes_str(c->path));
     if (!number)
@@ -92,8 +110,7 @@ static int open_store(const struct keys_command *v, struct keys_call *c, struct 
     return number;
 }
 
-/* Prints "rgkvfs: NAME: SENTENCE". The name may be empty. */
-static void complain(struct bytes name, struct bytes sentence)
+void keys_complain(struct bytes name, struct bytes sentence)
 {
     struct buf line = {0};
     if (name.len)
@@ -112,7 +129,7 @@ void keys_report(struct keys_call *c, struct bytes name, const char *format, ...
     (void)vsnprintf(sentence, sizeof sentence, format, arguments);
     va_end(arguments);
     if (c->n_reports++ < REPORTS_SHOWN_MAX)
-        complain(name, bytes_str(sentence));
+        keys_complain(name, bytes_str(sentence));
 }
 
 int keys_run(const struct keys_command *v, const struct invocation *in)
@@ -122,20 +139,20 @@ int keys_run(const struct keys_command *v, const struct invocation *in)
     in->words[-1] = (char *)in->name;
     if (!parse(v, in->n_words + 1, in->words - 1, &c, &why)) {
         buf_printf(&why, "; see rgkvfs %s --help", in->name);
-        complain(BYTES_EMPTY, buf_bytes(&why));
+        keys_complain(BYTES_EMPTY, buf_bytes(&why));
         buf_release(&why);
         return TXN_STATUS_WRONG;
     }
-    (void)signal(SIGPIPE, SIG_IGN); /* An export that has lost its reader drops its snapshot. */
+    (void)signal(SIGPIPE, SIG_IGN); /* An export must still drop its snapshot if its reader exits. */
     patience_set_statuses(TXN_STATUS_DOWN, TXN_STATUS_UNKNOWN);
     int number = open_store(v, &c, &key) ?: v->run(&c);
-    if (number == EPIPE) /* A reader that has left, as head(1) does, is no failure. */
+    if (number == EPIPE) /* A reader that exits early, as head(1) does, is not an error. */
         number = 0;
     if (c.n_reports > REPORTS_SHOWN_MAX)
         (void)fprintf(stderr, "rgkvfs: %llu more keys have such problems\n",
                       (unsigned long long)(c.n_reports - REPORTS_SHOWN_MAX));
     if (number && c.store->why.len)
-        complain(bytes_str(c.path), buf_bytes(&c.store->why));
+        keys_complain(bytes_str(c.path), buf_bytes(&c.store->why));
     c.store->close(c.store);
     buf_release(&key);
     return number ? txn_status_of(number) : c.n_reports ? TXN_STATUS_WRONG : 0;

@@ -26,9 +26,10 @@ struct keys_call {
     struct store *store;
     struct bytes key; /* Of `path`. It is valid, or empty for the root. */
     bool names_dir;   /* `path` ends with a slash. */
-    /* The line that the last error of a transaction names, or 0. Only the command's first one is sure to begin at 1. */
+    /* The line number in the last transaction error, or 0. Only the command's first transaction is guaranteed to count
+     * its lines from 1. */
     unsigned long failed_line;
-    uint64_t n_reports; /* Of keys_report(). */
+    uint64_t n_reports; /* The number of calls of keys_report(). */
 };
 
 struct keys_command {
@@ -36,30 +37,33 @@ struct keys_command {
     unsigned options;  /* A bit for each keys_option that the command takes. */
     bool takes_operand;
     bool follows; /* A symbolic link in the last name of the path is followed. */
-    /* Returns 0, or an errno with a sentence in the store's `why`. An empty sentence was printed already. */
+    /* Returns 0, or an errno with a message in the store's `why`. `why` is empty if the error was already printed. */
     int (*run)(struct keys_call *c);
 };
 
 /* Runs the command, prints its error, and returns the exit status. */
 int keys_run(const struct keys_command *v, const struct invocation *in);
-/* Prints a problem of one key. The command goes on, and fails at its end. */
+/* Prints "rgkvfs: NAME: SENTENCE". The name may be empty. */
+void keys_complain(struct bytes name, struct bytes sentence);
+/* Reports a problem with one key. The command continues, but exits with an error status. */
 void keys_report(struct keys_call *c, struct bytes name, const char *format, ...) PRINTF(3, 4);
 
 /* Appends one line of a transaction, such as `rm "a b"`. `rest` follows the key, and may be "". */
 void keys_put_line(struct buf *text, const char *command, struct bytes key, const char *rest);
-/* The same for a line that ends with a keyword and a word of the user's. */
+/* Like keys_put_line(), for a line that ends with a keyword and a user-supplied word, which is quoted. */
 void keys_put_line_with(struct buf *text, const char *command, struct bytes key, const char *keyword, const char *word);
 /* Appends a line `mkdir` for each directory of the key beyond its first `existing_len` bytes. Returns their number. */
 unsigned keys_put_parents(struct buf *text, struct bytes key, size_t existing_len);
 /* Appends the line `put`, and the value. */
 void keys_put_value(struct buf *text, struct bytes key, struct bytes value);
-/* Appends `commit`, runs the transaction, and empties `text`. The sentence of an error names no line. */
+/* Appends `commit`, runs the transaction, and empties `text`. On an error, the line number moves from the message to
+ * c->failed_line. */
 MUST_USE int keys_commit(struct keys_call *c, struct buf *text);
 /* Returns the key of `path` below the call's key. It may borrow from `room`. */
 struct bytes keys_key_below(const struct keys_call *c, struct bytes path, struct buf *room);
-/* Finds how many bytes of `key` name a directory or a file that exists. That may be 0. */
+/* Finds the length of the longest prefix of `key` that names an existing directory or file. The length may be 0. */
 MUST_USE int keys_find_existing(struct keys_call *c, struct bytes key, size_t *ret_len);
-/* Reads a file to its end. Returns 0 or an errno: EFBIG as soon as it has more than `bytes_max`. */
+/* Reads a file to its end. Returns 0 or an errno; EFBIG as soon as more than `bytes_max` bytes have been read. */
 MUST_USE int keys_read_all(int fd, size_t bytes_max, struct buf *out);
 MUST_USE int keys_write_all(int fd, struct bytes data); /* Returns 0 or an errno. */
 /* Writes the text to the standard output, and empties it. */

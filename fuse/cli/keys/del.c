@@ -1,5 +1,5 @@
-/* rgkvfs del: removes a key, or with --prefix a tree. The files of a tree go in transactions, page by page of a scan,
- * and then its directories, from the bottom up. */
+/* rgkvfs del: removes a key, or with --prefix a tree. A tree is scanned page by page, and each page's files are removed
+ * in transactions. The directories are removed last, from the bottom up. */
 #include "base/quote.h"
 #include "fuse/cli/keys/commands.h"
 #include "fuse/cli/keys/tree.h"
@@ -8,10 +8,10 @@
 struct removal {
     struct tree_reader reader;
     struct keys_call *call;
-    struct buf files;        /* The keys of this page's files, each with a NUL. */
-    struct buf dirs;         /* Those of all directories, from the top down, each behind a NUL. */
+    struct buf files;        /* The keys of this page's files, each followed by a NUL. */
+    struct buf dirs;         /* The keys of all directories, from the top down, each preceded by a NUL. */
     size_t earlier_dirs_len; /* The part of `dirs` that earlier pages have added. */
-    unsigned batch_max;      /* The lines of the next transaction. */
+    unsigned batch_max;      /* The maximum number of lines in the next transaction. */
     struct buf room, text;
 };
 
@@ -65,7 +65,7 @@ static int remove_dirs(struct removal *d)
         if (number == ENOTEMPTY) {
             buf_clear(&s->why);
             quote_name(&s->why, key);
-            buf_printf(&s->why, " has got new keys during the removal, so it stays");
+            buf_printf(&s->why, " received new keys during the removal, so it was not removed");
         }
         if (number && number != ENOENT)
             return number;

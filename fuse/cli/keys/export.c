@@ -5,15 +5,16 @@
 #include "fuse/cli/keys/tree.h"
 #include "fuse/cli/keys/call.h"
 #include "fuse/virtual/txn/request.h"
+#include "kv/mode.h"
 
 struct export
 {
     struct tree_reader reader;
     struct keys_call *call;
     struct record_printer printer;
-    struct bytes base; /* The directories of --prefix, which begin each key. */
+    struct bytes base; /* The directory part of --prefix. Each key begins with it. */
     struct buf key;    /* Scratch. */
-    /* A directory with the usual mode needs a line only if it is empty, so it waits for the next entry. */
+    /* A directory with the default mode is printed only if it is empty, so it is held here until the next entry. */
     struct buf waiting_key;
     struct scan_entry waiting;
     struct buf top; /* In an export of the root: the top-level directory that is being printed, or nothing. */
@@ -38,17 +39,10 @@ static void end_waiting(struct export *x, struct bytes next_key)
     buf_clear(&x->waiting_key);
 }
 
-/* The own copy of a machine may have changes that the cluster has dropped, so no watch can continue from it. */
-static void print_revision(struct export *x, struct bytes directory)
-{
-    if (!x->reader.store->is_stale)
-        record_print_revision(&x->printer, directory, x->reader.revision);
-}
-
 static void end_top(struct export *x)
 {
-    if (x->top.len)
-        print_revision(x, buf_bytes(&x->top));
+    if (x->top.len && !x->reader.store->is_stale)
+        record_print_revision(&x->printer, buf_bytes(&x->top), x->reader.revision);
     buf_clear(&x->top);
 }
 
@@ -65,9 +59,13 @@ static int print_entry(struct tree_reader *r, const struct scan_entry *e)
     const bool is_dir = e->attr.type == KV_DIR;
     if (!e->path.len && !is_dir)
         return STORE_FAIL(r->store, ENOTDIR, "it is not a directory: rgkvfs get --json prints one key");
-    if (r->is_of_root && bytes_eq(key_top(e->path), bytes_str(RECORDS_DIR))) /* The cluster's records are no keys. */
+    if (r->is_of_root && bytes_eq(key_top(e->path), bytes_str(RECORDS_DIR))) /* Skip the cluster's own records. */
         return 0;
     const struct bytes key = key_of(x, e);
+    if (!e->err && mode_is_special(&e->attr)) {
+        keys_complain(key, bytes_str("warning: left out, because a pipe or a socket has no value"));
+        return 0;
+    }
     end_waiting(x, key);
     if (r->is_of_root && key_top(e->path).len == e->path.len) {
         end_top(x);
@@ -76,7 +74,7 @@ static int print_entry(struct tree_reader *r, const struct scan_entry *e)
     if (e->err) {
         record_break_off(&x->printer);
         keys_report(x->call, key, "left out, because %s", reason_of(e->err));
-    } else if (!is_dir || (e->attr.mode & 0777) != RECORD_DIR_MODE) {
+    } else if (!is_dir || (e->attr.mode & RECORD_MODE_BITS) != RECORD_DIR_MODE) {
         record_print(&x->printer, key, e);
     } else if (e->path.len) {
         buf_put(&x->waiting_key, key);
@@ -92,8 +90,15 @@ static int end_page(struct tree_reader *r, bool is_last)
         end_waiting(x, BYTES_EMPTY);
         end_top(x);
     }
-    if (is_last && !r->is_of_root)
-        print_revision(x, BYTES_EMPTY);
+    return keys_print(x->call, &x->printer.out);
+}
+
+/* Prints the line that shows the export to be complete. No watch can continue from the root, or from a stale copy, which
+ * may have changes that the cluster has dropped. */
+static int print_last_line(struct export *x)
+{
+    const bool has_revision = !x->reader.is_of_root && !x->reader.store->is_stale;
+    record_print_revision(&x->printer, BYTES_EMPTY, has_revision ? x->reader.revision : 0);
     return keys_print(x->call, &x->printer.out);
 }
 
@@ -108,9 +113,8 @@ static int export(struct keys_call *c)
     x.reader.key = keys_key_below(c, x.base, &room);
     const bool is_valid = prefix.data[0] != '/' && (!x.base.len || !kv_key_check(x.reader.key)) &&
                           x.reader.prefix.len <= KEY_COMPONENT_BYTES_MAX;
-    const int number = is_valid
-                           ? tree_read_snapshot(&x.reader)
-                           : STORE_FAIL(c->store, EINVAL, "the prefix must begin a path from there, as db/user- does");
+    const int number = is_valid ? tree_read_snapshot(&x.reader) ?: print_last_line(&x)
+                                : STORE_FAIL(c->store, EINVAL, "the prefix must be a relative path, such as db/user-");
     record_printer_release(&x.printer);
     buf_release(&x.key);
     buf_release(&x.waiting_key);

@@ -2,6 +2,7 @@
 #include "fuse/cli/keys/commands.h"
 #include "fuse/cli/keys/record.h"
 #include "fuse/cli/keys/tree.h"
+#include "kv/mode.h"
 #include "fuse/cli/keys/call.h"
 
 struct get {
@@ -13,6 +14,8 @@ struct get {
 static int print_part(struct tree_reader *r, const struct scan_entry *e)
 {
     struct get *g = CONTAINER_OF(r, get, reader);
+    if (mode_is_special(&e->attr))
+        return STORE_FAIL(r->store, EINVAL, "it is a pipe or a socket, which has no value");
     if (e->attr.type == KV_LINK)
         return STORE_FAIL(r->store, ELOOP, "it is a symbolic link%s",
                           g->call->options[KEYS_CLUSTER] || g->call->options[KEYS_STALE]

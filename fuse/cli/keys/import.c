@@ -1,7 +1,8 @@
 /* rgkvfs import: reads all keys, checks them against each other and against the directory, and only then stores them.
  *
- * Most keys go in transactions. A transaction cannot make a symbolic link, an executable file or a large one, so these
- * take ordinary calls. A mode is applied through the umask, so that no file is ever open to more users than it says. */
+ * Most keys are stored in transactions. A transaction cannot create a symbolic link, an executable file or a large
+ * file, so these are created with ordinary system calls. A key's mode is applied through the umask, so that no file is
+ * even briefly more accessible than its mode allows. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,14 +14,16 @@
 #include "base/utf8.h"
 #include "fuse/cli/keys/commands.h"
 #include "fuse/cli/keys/input.h"
+#include "fuse/cli/keys/record.h"
 #include "fuse/cli/keys/tree.h"
 #include "fuse/cli/keys/call.h"
 #include "fuse/virtual/txn/text.h"
 #include "kv/lifetime.h"
+#include "kv/mode.h"
 #include "loop/clock.h"
 
 #define LINES_OF_KEY_MAX 3u                                          /* `if`, `put` and `setfattr` */
-#define OVERHEAD_BYTES_MAX (LINES_OF_KEY_MAX * (KEY_BYTES_MAX + 32)) /* What these lines have besides the value. */
+#define OVERHEAD_BYTES_MAX (LINES_OF_KEY_MAX * (KEY_BYTES_MAX + 32)) /* Their size without the value. */
 
 struct import {
     struct tree_reader reader;
@@ -30,7 +33,8 @@ struct import {
     struct buf room;
     struct {
         struct buf text;
-        unsigned n_lines;
+        unsigned n_lines, n_keys;
+        uint64_t inos[TXN_LINES_MAX]; /* Of the files that these keys replace. */
         mode_t umask;
     } batch;
 };
@@ -38,6 +42,21 @@ struct import {
 static struct bytes key_of(struct import *x, const struct plan_key *k)
 {
     return keys_key_below(x->call, plan_path(k), &x->room);
+}
+
+/* Returns the mode of a new key, before the umask. A directory stays open to its owner, who has to fill it. It gets no
+ * sticky bit, so it must not be writable for others if it had one. */
+static mode_t mode_of(const struct plan_key *k)
+{
+    if (k->mode == PLAN_NO_MODE)
+        return k->type == KV_DIR ? RECORD_DIR_MODE : RECORD_FILE_MODE;
+    return (k->mode & (k->mode & S_ISVTX ? 0755 : 0777)) | (k->type == KV_DIR ? S_IRWXU : 0);
+}
+
+/* Returns the rights of the group and of others that the replaced file has beyond the key's own mode. */
+static mode_t excess_rights(const struct plan_key *k)
+{
+    return k->old.ino && k->mode != PLAN_NO_MODE ? k->old.mode & 0077 & ~mode_of(k) : 0;
 }
 
 /* ---- checks ---- */
@@ -67,7 +86,7 @@ static int read_input(struct import *x)
     buf_release(&text);
     if (!number && losses.n_leases)
         (void)fprintf(stderr,
-                      "rgkvfs: warning: %zu keys have leases in etcd, whose times the input lacks. They will not "
+                      "rgkvfs: warning: %zu keys have leases in etcd, but the input lacks their TTLs. They will not "
                       "expire here\n",
                       losses.n_leases);
     if (!number && losses.n_flags)
@@ -79,22 +98,26 @@ static const char *collision(const struct import *x, const struct plan_key *k, c
 {
     if (e->err)
         return "it exists, and this user may not read it";
+    if (mode_is_special(&e->attr))
+        return "it exists as a pipe or a socket";
     if (e->attr.type == KV_LINK && k->type != KV_LINK)
         return "it exists as a symbolic link, which an import neither follows nor replaces";
     if (e->attr.type != k->type)
         return e->attr.type == KV_DIR ? "it exists as a directory" : "it exists as a file";
-    return k->type == KV_DIR || x->call->options[KEYS_OVERWRITE] ? NULL : "it exists; --overwrite replaces it";
+    if (k->type == KV_DIR && !x->call->options[KEYS_OVERWRITE])
+        return excess_rights(k) ? "it is open to more users than in the input; --overwrite restricts it" : NULL;
+    return x->call->options[KEYS_OVERWRITE] ? NULL : "it exists; --overwrite replaces it";
 }
 
 static int note_existing(struct tree_reader *r, const struct scan_entry *e)
 {
     struct import *x = CONTAINER_OF(r, import, reader);
     struct plan_key *k = plan_find(&x->plan, e->path);
+    if (k)
+        k->old = (typeof(k->old)){e->attr.ino, e->attr.mode, e->ttl_s > 0};
     const char *reason = k ? collision(x, k, e) : NULL;
     if (reason)
         refuse(x->call, e->path, reason);
-    if (k)
-        k->exists = true;
     for (struct bytes dir = key_parent(e->path); !k && dir.len && !plan_find(&x->plan, dir); dir = key_parent(dir))
         r->skipped_len = dir.len;
     return 0;
@@ -108,7 +131,7 @@ static int check(struct import *x)
     if (number)
         return number;
     plan_complete(&x->plan);
-    x->plan.keys[0].exists = !c->key.len;
+    x->plan.keys[0].old.ino = c->key.len ? 0 : UINT64_MAX; /* The root exists, but a scan has no entry for it. */
     if ((number = tree_list(&x->reader)) && number != ENOENT)
         return number;
     return c->n_reports ? STORE_FAIL(c->store, EINVAL, "nothing was imported") : 0;
@@ -116,12 +139,15 @@ static int check(struct import *x)
 
 /* ---- transactions ---- */
 
-/* A directory stays open to its owner, who has to fill it. */
-static mode_t umask_for(const struct import *x, const struct plan_key *k)
+static mode_t umask_for(const struct import *x, const struct plan_key *k) { return x->umask | (~mode_of(k) & 0777); }
+
+/* True if the batch already changes the key's file, under the name of another hard link. */
+static bool is_in_batch(const struct import *x, const struct plan_key *k)
 {
-    if (k->mode == PLAN_NO_MODE)
-        return x->umask;
-    return x->umask | (~k->mode & (k->type == KV_DIR ? 0077 : 0777));
+    for (unsigned i = 0; k->old.ino && i < x->batch.n_keys; i++)
+        if (x->batch.inos[i] == k->old.ino)
+            return true;
+    return false;
 }
 
 static void put_lines(struct import *x, const struct plan_key *k)
@@ -146,7 +172,7 @@ static int commit_batch(struct import *x)
 {
     if (!x->batch.n_lines)
         return 0;
-    x->batch.n_lines = 0;
+    x->batch.n_lines = x->batch.n_keys = 0;
     umask(x->batch.umask);
     const int number = keys_commit(x->call, &x->batch.text);
     umask(x->umask);
@@ -157,7 +183,8 @@ static int add_to_batch(struct import *x, const struct plan_key *k)
 {
     const bool fits = x->batch.n_lines + LINES_OF_KEY_MAX <= TXN_LINES_MAX && x->batch.umask == umask_for(x, k) &&
                       x->batch.text.len + OVERHEAD_BYTES_MAX + plan_value(k).len <= TXN_PAYLOAD_BYTES_MAX;
-    const int number = fits ? 0 : commit_batch(x);
+    const int number = fits && !is_in_batch(x, k) ? 0 : commit_batch(x);
+    x->batch.inos[x->batch.n_keys++] = k->old.ino;
     x->batch.umask = umask_for(x, k);
     put_lines(x, k);
     return number;
@@ -167,22 +194,44 @@ static int add_to_batch(struct import *x, const struct plan_key *k)
 
 static bool needs_calls(const struct plan_key *k)
 {
-    const bool is_executable = k->mode != PLAN_NO_MODE && k->mode & 0111;
-    return k->type == KV_LINK ||
-           (k->type == KV_FILE && (is_executable || OVERHEAD_BYTES_MAX + plan_value(k).len > TXN_PAYLOAD_BYTES_MAX));
+    if (k->type != KV_FILE)
+        return k->type == KV_LINK || excess_rights(k);
+    return mode_of(k) & 0111 || excess_rights(k) || k->old.expires ||
+           OVERHEAD_BYTES_MAX + plan_value(k).len > TXN_PAYLOAD_BYTES_MAX;
 }
 
-/* These two return 0 or an errno, without a sentence. */
+/* The next functions return 0 or an errno, and set no message. */
+
+static int remove_attribute(int fd, const char *name) { return fremovexattr(fd, name) && errno != ENODATA ? errno : 0; }
+
+/* Takes away what the old file has and the key has not, before the new value is there to expire or to be read. */
+static int restrict_old(struct import *x, const struct plan_key *k)
+{
+    const int fd = store_open_file(x->call->store, key_of(x, k), O_RDONLY | O_NONBLOCK, 0);
+    if (fd < 0)
+        return errno;
+    int number = k->old.expires ? remove_attribute(fd, LIFETIME_OWNER_XATTR) : 0;
+    if (!number && k->old.expires)
+        number = remove_attribute(fd, LIFETIME_TTL_XATTR);
+    if (!number && excess_rights(k) && fchmod(fd, k->old.mode & 07777 & ~excess_rights(k)))
+        number = errno;
+    close(fd);
+    return number;
+}
+
+/* The owner may write the file until it has its TTL, since setting that needs the right. */
 static int write_file(struct import *x, const struct plan_key *k)
 {
     const int flags = O_WRONLY | O_CREAT | (x->call->options[KEYS_OVERWRITE] ? O_TRUNC : O_EXCL);
-    const int fd = store_open_file(x->call->store, key_of(x, k), flags, k->mode == PLAN_NO_MODE ? 0666 : k->mode);
+    const int fd = store_open_file(x->call->store, key_of(x, k), flags, mode_of(k) | S_IWUSR);
     char ttl[16];
     if (fd < 0)
         return errno;
     int number = keys_write_all(fd, plan_value(k));
     if (!number && k->ttl_s &&
         fsetxattr(fd, LIFETIME_TTL_XATTR, ttl, (size_t)snprintf(ttl, sizeof ttl, "%u", k->ttl_s), 0))
+        number = errno;
+    if (!number && !k->old.ino && !(mode_of(k) & S_IWUSR) && fchmod(fd, mode_of(k) & ~x->umask))
         number = errno;
     return close(fd) && !number ? errno : number;
 }
@@ -197,9 +246,9 @@ static int make_link(struct import *x, const struct plan_key *k)
     buf_put(&name, bytes_from(key, parent.len + (parent.len > 0)));
     buf_put(&target, plan_value(k));
     buf_printf(&draft, ".rgkvfs-import-%016llx", (unsigned long long)clock_random());
-    const char *final = buf_string(&name), *first = k->exists ? buf_string(&draft) : final;
+    const char *final = buf_string(&name), *first = k->old.ino ? buf_string(&draft) : final;
     int number = symlinkat(buf_string(&target), dir, first) ? errno : 0;
-    if (!number && k->exists && renameat(dir, first, dir, final)) { /* Readers find the old link or the new one. */
+    if (!number && k->old.ino && renameat(dir, first, dir, final)) { /* Readers find the old link or the new one. */
         number = errno;
         unlinkat(dir, first, 0);
     }
@@ -213,7 +262,9 @@ static int make_link(struct import *x, const struct plan_key *k)
 static int store_by_calls(struct import *x, const struct plan_key *k)
 {
     struct buf *why = &x->call->store->why;
-    const int number = k->type == KV_LINK ? make_link(x, k) : write_file(x, k);
+    int number = k->type != KV_LINK && (k->old.expires || excess_rights(k)) ? restrict_old(x, k) : 0;
+    if (!number && k->type != KV_DIR)
+        number = k->type == KV_LINK ? make_link(x, k) : write_file(x, k);
     buf_clear(why);
     quote_name(why, plan_path(k));
     return FAILURE(why, number, ": %s", strerror(number));
@@ -225,7 +276,7 @@ static int make_parents(struct import *x)
 {
     const struct bytes key = x->call->key;
     size_t existing_len = key.len;
-    const int number = x->plan.keys[0].exists ? 0 : keys_find_existing(x->call, key_parent(key), &existing_len);
+    const int number = x->plan.keys[0].old.ino ? 0 : keys_find_existing(x->call, key_parent(key), &existing_len);
     x->batch.umask = x->umask;
     x->batch.n_lines = keys_put_parents(&x->batch.text, key, existing_len);
     return number;
@@ -249,13 +300,13 @@ static int store_keys(struct import *x)
     for (const struct plan_key *k = x->plan.keys; !number && k < x->plan.keys + x->plan.n; k++) {
         if (needs_calls(k))
             number = commit_batch(x) ?: store_by_calls(x, k);
-        else if (k->type != KV_DIR || !k->exists)
+        else if (k->type != KV_DIR || !k->old.ino)
             number = add_to_batch(x, k);
     }
     if (!number)
         number = commit_batch(x);
     if (number)
-        buf_printf(&x->call->store->why, ". The import has stopped; the keys that it has stored stay");
+        buf_printf(&x->call->store->why, ". The import has stopped; the keys that it has stored remain");
     return number;
 }
 

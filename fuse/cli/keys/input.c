@@ -8,12 +8,14 @@
 #include "fuse/cli/keys/record.h"
 #include "kv/lifetime.h"
 
-/* The ids in the header of etcd exceed Jansson's integers. */
+/* Integers are decoded as reals, because the ids in etcd's header overflow Jansson's integers. */
 #define JSON_FLAGS (JSON_DISABLE_EOF_CHECK | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES)
 
 struct input {
     struct import_plan *plan;
     struct input_losses *losses;
+    bool lacks_last_line;  /* Keys of an export have come, and its last line has not. */
+    bool has_keys;         /* Or the last line of an empty export. */
     struct buf key, value; /* Of the current key. */
 };
 
@@ -21,7 +23,8 @@ struct input {
 
 static bool has(const json_t *object, const char *name) { return json_object_get(object, name); }
 
-/* A missing member and null are empty, as etcd and Consul leave an empty value. */
+/* Decodes a base64 member into `out`. A missing or null member counts as empty, because etcd and Consul write an empty
+ * value that way. */
 static bool take_base64(const json_t *object, const char *name, struct buf *out)
 {
     const json_t *member = json_object_get(object, name);
@@ -29,7 +32,7 @@ static bool take_base64(const json_t *object, const char *name, struct buf *out)
            (json_is_string(member) && record_base64_decode(json_get_text(object, name), out));
 }
 
-/* Takes the member NAME or NAME_base64. False: both or neither are there, or the one is wrong. */
+/* Appends the member NAME, or the decoded NAME_base64. False: both or neither are present, or the member is invalid. */
 static bool take_text(const json_t *object, const char *name, const char *encoded_name, struct buf *out)
 {
     if (has(object, encoded_name))
@@ -45,7 +48,7 @@ static const char *take_attributes(const json_t *object, struct plan_key *k)
     const double ttl_s = json_number_value(json_object_get(object, "ttl"));
     char *end;
     const unsigned long bits = strtoul(mode, &end, 8);
-    if (has(object, "mode") && (!isdigit((uint8_t)*mode) || *end || bits > 0777))
+    if (has(object, "mode") && (!isdigit((uint8_t)*mode) || *end || bits > RECORD_MODE_BITS))
         return "its mode must be a string such as \"0600\"";
     if (has(object, "ttl") &&
         (ttl_s < 1 || ttl_s > LIFETIME_TTL_S_MAX || ttl_s != (uint32_t)ttl_s || k->type != KV_FILE))
@@ -88,14 +91,17 @@ static const char *take_key(struct input *in, const json_t *object, bool is_in_a
     struct plan_key k = {.type = KV_FILE, .mode = PLAN_NO_MODE};
     const bool is_of_etcd = has(object, "mod_revision") || has(object, "create_revision");
     const char *reason;
-    if (has(object, "revision") && !has(object, "key") && !has(object, "key_base64"))
+    in->has_keys = true;
+    in->lacks_last_line |= has(object, "etag");
+    if (has(object, "revision") && !has(object, "key") && !has(object, "key_base64")) {
+        in->lacks_last_line = has(object, "directory") || has(object, "directory_base64");
         return NULL;
+    }
     if (is_of_etcd || has(object, "flags"))
         reason = take_foreign(in, object, is_of_etcd);
     else if (is_in_array && has(object, "value") && !has(object, "etag"))
-        reason =
-            "a value in an array may be text, or base64 as Consul has it. For text, print one object on each line; "
-            "for base64, add \"flags\":0";
+        reason = "a value in an array may be text, or base64 as in Consul. For text, print one object on each line; "
+                 "for base64, add \"flags\":0";
     else
         reason = take_own(in, object, &k);
     if (reason)
@@ -166,9 +172,15 @@ enum rgkv_err input_parse(struct bytes text, struct import_plan *plan, struct in
 {
     struct input in = {plan, losses};
     struct bytes rest = skip_spaces(text);
-    enum rgkv_err err = rest.len ? RGKV_OK : FAILURE(why, RGKV_INVALID, "the input is empty");
+    enum rgkv_err err = RGKV_OK;
     while (!err && rest.len)
         err = take_next(&in, text, &rest, why);
+    if (!err && !in.has_keys)
+        err = FAILURE(why, RGKV_INVALID, "the input has no keys");
+    if (!err && in.lacks_last_line)
+        err = FAILURE(why, RGKV_INVALID,
+                      "the export lacks its last line, so it may have been cut off. If you have selected some keys, "
+                      "remove their etags with jq 'del(.etag)'");
     buf_release(&in.key);
     buf_release(&in.value);
     return err;

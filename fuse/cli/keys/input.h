@@ -7,12 +7,12 @@
 
 #include "fuse/cli/keys/plan.h"
 
-/* What other stores have and a file has not. */
+/* The numbers of keys whose etcd lease or Consul flags the import drops. */
 struct input_losses {
     size_t n_leases, n_flags;
 };
 
-/* Adds the keys of a text in UTF-8 to the plan. INVALID, with a sentence that names the line. */
+/* Parses UTF-8 text, and adds its keys to the plan. Fails with INVALID and a message that names the line. */
 MUST_USE enum rgkv_err input_parse(struct bytes text, struct import_plan *plan, struct input_losses *losses,
                                    struct buf *why);
 

@@ -21,7 +21,7 @@ const char *plan_check_names(struct bytes path)
         if (is(name, ".ctrl") || is(name, ".snapshots") || is(name, RECORDS_DIR))
             return "the names .ctrl, .snapshots and " RECORDS_DIR " are reserved";
         if (name.len > KEY_COMPONENT_BYTES_MAX)
-            return "a name may have 255 bytes";
+            return "a name is limited to 255 bytes";
     }
     return NULL;
 }
@@ -50,7 +50,7 @@ static const char *check(const struct import_plan *p, struct bytes path, struct 
         return "it ends with a slash, so it is a directory, which cannot have a value";
     if (type == KV_LINK && (!value.len || value.len > SYMLINK_BYTES_MAX || memchr(value.data, '\0', value.len)))
         return "the target of the symbolic link is empty, too long, or has a NUL byte";
-    return path.len > p->path_bytes_max ? "a path from the store's root may have 1024 bytes" : plan_check_names(path);
+    return path.len > p->path_bytes_max ? "a path from the store's root exceeds 1024 bytes" : plan_check_names(path);
 }
 
 void plan_add(struct import_plan *p, struct bytes key, struct bytes value, struct plan_key k)
@@ -97,7 +97,8 @@ static void append_dir(struct import_plan *p, struct bytes path)
     append(p, with_bytes((struct plan_key){.type = KV_DIR, .mode = PLAN_NO_MODE}, path, BYTES_EMPTY));
 }
 
-/* Appends the next key in order, after those of its directories that the plan lacks. */
+/* Appends the next key in sorted order, preceded by any parent directories that the plan lacks. Refuses a key that
+ * collides with the previous one. */
 static void append_with_parents(struct import_plan *p, struct plan_key k)
 {
     const struct bytes path = plan_path(&k);

@@ -1,4 +1,4 @@
-/* The keys that an import will create, and the checks that they can all be paths. Pure. */
+/* The keys that an import will create, and the checks that each is a valid path and that none collide. Pure. */
 #ifndef RGKV_FUSE_KEYS_PLAN_H
 #define RGKV_FUSE_KEYS_PLAN_H
 
@@ -8,11 +8,15 @@
 
 struct plan_key {
     struct blob *bytes; /* The path, followed by the value. Owned. */
-    uint32_t path_len;  /* The path leads from the import's directory, and is empty for that itself. */
+    uint32_t path_len;  /* The path is relative to the import's directory, whose own path is empty. */
     enum kv_type type;
     uint32_t mode; /* Or PLAN_NO_MODE. */
     uint32_t ttl_s;
-    bool exists; /* For the caller. */
+    struct {
+        uint64_t ino; /* 0: the path does not exist yet. */
+        uint32_t mode;
+        bool expires;
+    } old; /* For the caller: the file that the key will replace. */
 };
 static inline struct bytes plan_path(const struct plan_key *k)
 {
@@ -27,13 +31,13 @@ struct import_plan {
     struct plan_key *keys;
     size_t n, room;
     size_t path_bytes_max;
-    /* Gets each key that cannot be imported, and the reason. */
+    /* Called with the reason for each key that cannot be imported. */
     void (*refuse)(void *arg, struct bytes key, const char *reason);
     void *arg;
 };
 
-/* Adds a key as a file spells it, or refuses it. One slash may begin it. A slash at its end makes it a directory.
- * `k` has the type, the mode and the TTL. */
+/* Adds a key as it is spelled in the input, or refuses it. One leading slash is dropped, and a trailing slash makes the
+ * key a directory. `k` supplies the type, the mode and the TTL. */
 void plan_add(struct import_plan *p, struct bytes key, struct bytes value, struct plan_key k);
 /* Sorts the keys so that each directory precedes its contents, adds the directories that are only implied, and refuses
  * the keys that collide. The first key is then the import's directory. */
@@ -41,7 +45,7 @@ void plan_complete(struct import_plan *p);
 struct plan_key *plan_find(const struct import_plan *p, struct bytes path); /* In a complete plan. NULL: none. */
 void plan_release(struct import_plan *p);
 
-/* Returns the reason why an import takes no path with these names, or NULL. */
+/* Checks the components of `path`. Returns the reason why it cannot be imported, or NULL. */
 const char *plan_check_names(struct bytes path);
 
 #endif

@@ -8,8 +8,8 @@
 
 #define ATTEMPTS_MAX 32u /* Another attempt follows only if somebody else has made or removed a directory meanwhile. */
 
-/* The first `existing_len` bytes of the key are a directory that is taken to exist. With `tests_it`, the first line is
- * that condition, whose failure the mount does not log as an error. */
+/* Runs the transaction once, assuming that the first `existing_len` bytes of the key name an existing directory. With
+ * `tests_it`, the first line checks that assumption, because the mount does not log a false condition as an error. */
 static int attempt(struct keys_call *c, size_t existing_len, bool tests_it, struct bytes value)
 {
     struct buf text = {0};
@@ -54,9 +54,11 @@ static int put(struct keys_call *c)
     else
         number = store_value(c, c->operand ? bytes_str(c->operand) : buf_bytes(&input));
     buf_release(&input);
+    if (number == EPERM)
+        buf_printf(&c->store->why, ". put follows a symbolic link only on a mount, and only if its target exists");
     if (number == EFBIG)
         return STORE_FAIL(c->store, EFBIG,
-                          "a value and its path may have 1,000,000 bytes; copy a larger file to a mount with cp");
+                          "a value and its path are limited to 1,000,000 bytes; copy a larger file to a mount with cp");
     return number;
 }
 

@@ -43,8 +43,8 @@ static bool needs_escapes(struct bytes text)
     return found;
 }
 
-/* Appends the member "NAME":"TEXT", or "NAME_base64":"…" if the bytes are not UTF-8 or have a NUL. Most keys need no
- * escapes, and Jansson would take longer for them than the whole rest of an export. */
+/* Appends the member "NAME":"TEXT", or "NAME_base64":"…" if the bytes are not UTF-8 or contain a NUL. Text that needs
+ * no escapes, which includes most keys, bypasses Jansson, which would take longer than all the rest of an export. */
 static void put_member(struct buf *out, const char *name, struct bytes text)
 {
     const bool is_plain = !needs_escapes(text);
@@ -72,7 +72,7 @@ static void begin_line(struct buf *out, struct bytes key)
 static void end_line(struct buf *out, const struct scan_entry *e)
 {
     char etag[TXN_ETAG_BYTES_MAX];
-    const uint32_t mode = e->attr.mode & 0777;
+    const uint32_t mode = e->attr.mode & RECORD_MODE_BITS;
     put(out, ",\"etag\":\"");
     buf_put(out, txn_etag(&e->attr, etag));
     put(out, "\"");
@@ -129,7 +129,11 @@ void record_break_off(struct record_printer *p)
 
 void record_print_revision(struct record_printer *p, struct bytes directory, uint64_t revision)
 {
-    buf_printf(&p->out, "{\"revision\":%llu%s", (unsigned long long)revision, directory.len ? "," : "");
+    if (revision)
+        buf_printf(&p->out, "{\"revision\":%llu", (unsigned long long)revision);
+    else
+        put(&p->out, "{\"revision\":null");
+    put(&p->out, directory.len ? "," : "");
     if (directory.len)
         put_member(&p->out, "directory", directory);
     put(&p->out, "}\n");

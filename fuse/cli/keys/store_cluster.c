@@ -1,4 +1,5 @@
-/* The store through a client of the command's own. The process's user counts as it would on a mount of that key. */
+/* The store backend that connects directly to the cluster. Permissions are checked for the process's user, as they
+ * would be on a mount with the same key file. */
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -83,7 +84,8 @@ static int ask(struct store *s, const struct scan_order *order, struct bytes *re
     return number == ETIMEDOUT ? EHOSTDOWN : number;
 }
 
-/* The shard checks no modes for this request. The caller has done that with the `is_removable` of a scan. */
+/* Removes an empty directory. The shard checks no modes for this request, so the caller must first check `is_removable`
+ * in a scan. */
 static int remove_dir(struct store *s, struct bytes key)
 {
     struct cluster_store *c = cluster_of_store(s);
@@ -96,7 +98,8 @@ static int remove_dir(struct store *s, struct bytes key)
 
 /* ---- open, close ---- */
 
-/* Until somebody sets them, the root has the mode 755 and belongs to the user of each mount. */
+/* Reads the root's mode and owner into c->caller. Until they are set, the root has the mode 755 and belongs to the user
+ * of each mount. */
 static int read_root(struct cluster_store *c)
 {
     struct txn_caller *caller = &c->caller;
@@ -152,24 +155,32 @@ static int connect_to(struct cluster_store *c, const struct target *t)
     const enum rgkv_err err = cluster_open(&c->cluster, &controllers, t->key[0] ? t->key : NULL, &c->store.why);
     if (err)
         return err == RGKV_NOT_PERMITTED ? EKEYREJECTED : EHOSTDOWN;
-    return find_caller(c);
+    /* Otherwise each key would seem to be missing. */
+    const int number =
+        c->top[0] ? send_request(c, (struct kv_request){.op = KV_STAT, .key = bytes_str(c->top)}, NULL) : 0;
+    if (number == ENOENT)
+        return STORE_FAIL(&c->store, EINVAL,
+                          "the credential's directory does not exist, or was replaced: it needs a new credential then");
+    return number ? number : find_caller(c);
 }
 
-/* Takes the credential's directory from the key file, and its controllers, since it may belong to another cluster than
- * this machine does. A cluster without keys needs no such file, and the client explains a missing one. */
-static void read_key_file(struct cluster_store *c, struct target *t)
+/* Reads the credential's directory from the key file. The file's controllers replace those in `t`, because the
+ * credential may belong to another cluster than this machine. A cluster without keys needs no such file, but one that
+ * RGKVFS_KEY names must be readable: root might otherwise get all rights from a node on this machine. */
+static int read_key_file(struct cluster_store *c, struct target *t)
 {
-    char usual[KEY_PATH_BYTES];
     struct key_text key;
-    struct buf unused = {0};
-    key_file_default(usual);
-    if (!key_file_read(t->key[0] ? t->key : usual, &key, &unused)) {
-        memcpy(c->top, key.path, sizeof c->top);
-        t->n = key.n_at ? key.n_at : t->n;
-        memcpy(t->addrs, key.at, key.n_at * sizeof *key.at);
-    }
+    const bool is_named = key_file_from_variable(t->key);
+    char path[KEY_PATH_BYTES];
+    key_file_default(path);
+    const enum rgkv_err err = key_file_read(t->key[0] ? t->key : path, &key, &c->store.why);
+    if (err)
+        return err == RGKV_NOT_FOUND && !is_named ? 0 : EINVAL;
+    memcpy(c->top, key.path, sizeof c->top);
+    t->n = key.n_at ? key.n_at : t->n;
+    memcpy(t->addrs, key.at, key.n_at * sizeof *key.at);
     key_text_forget(&key);
-    buf_release(&unused);
+    return 0;
 }
 
 int store_open_cluster(const char *hosts, struct store **ret_s)
@@ -177,8 +188,9 @@ int store_open_cluster(const char *hosts, struct store **ret_s)
     struct cluster_store *c = new_store(ret_s);
     struct target t;
     target_find(&t);
-    (void)key_file_from_variable(t.key); /* It wins over the settings, since it may be a credential with fewer rights. */
-    read_key_file(c, &t);
+    if (read_key_file(c, &t))
+        return EINVAL;
+    buf_clear(&c->store.why);
     if (hosts[0] && ctrl_parse_addrs(bytes_str(hosts), t.addrs, MEMBERS_MAX, &t.n, &c->store.why))
         return EINVAL;
     if (!t.n)

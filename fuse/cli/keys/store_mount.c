@@ -1,4 +1,4 @@
-/* The store through a mount. Each call has the time limit of patience.h. */
+/* The store backend that uses a mount. Each call has the time limit of patience.h. */
 #include <fcntl.h>
 #include <linux/openat2.h>
 #include <stdlib.h>
@@ -33,7 +33,7 @@ static int fail(struct store *s, int number)
     return STORE_FAIL(s, number, "%s", number == ENOTCONN ? "the mount has ended" : strerror(number));
 }
 
-/* Like fail(), for a call that has changed nothing whatever its errno is. */
+/* Like fail(), for a call that changes nothing, whose outcome is therefore never unknown. */
 static int fail_to_read(struct store *s, int number)
 {
     fail(s, number == ETIMEDOUT ? EHOSTDOWN : number);
@@ -49,7 +49,8 @@ static void close_fd(int *fd)
 
 /* ---- transactions ---- */
 
-/* Reads the sentence of a failed write from the line "ERRNO SENTENCE". The file refuses all further writes. */
+/* Reads the error message of a failed write from the line "ERRNO SENTENCE". Closes the file, because it refuses all
+ * later writes. */
 static int take_refusal(struct mount_store *m, int number)
 {
     const ssize_t n = pread(m->txn_fd, m->reply, sizeof m->reply, 0);
@@ -58,6 +59,8 @@ static int take_refusal(struct mount_store *m, int number)
     close_fd(&m->txn_fd);
     if (!state.len)
         return STORE_FAIL(&m->store, ENOTCONN, "the mount has ended; " PATIENCE_UNKNOWN);
+    if (number == EROFS && m->owns_volume)
+        return STORE_FAIL(&m->store, EROFS, "a volume has no transactions: change its files with ordinary tools");
     buf_set(&m->store.why, bytes_take_field(&state, '\n'));
     return number;
 }
@@ -87,7 +90,8 @@ static int transact(struct store *s, struct bytes text)
 
 /* ---- scans ---- */
 
-/* The owner of a volume answers writes from its memory, so the cluster may lack them until a sync. */
+/* Opens .ctrl/txn for scans. Syncs first if the mount owns a volume, because the owner buffers writes that the cluster
+ * would otherwise lack. */
 static int open_for_scans(struct mount_store *m)
 {
     struct patience p;
@@ -164,8 +168,8 @@ static int remove_dir(struct store *s, struct bytes key)
 
 /* ---- open, close ---- */
 
-/* Resolves the longest beginning of `path` that exists, and that is at most `len` bytes long. Returns 0 or an errno,
- * and leaves the length of that beginning in `*len`. */
+/* Resolves the longest existing prefix of `path` that is at most `*len` bytes long. Returns 0 or an errno, and leaves
+ * the length of that prefix in `*len`. */
 static int resolve_existing(const char *path, size_t *len, char ret_real[static PATH_MAX])
 {
     for (;;) {

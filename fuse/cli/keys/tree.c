@@ -60,7 +60,7 @@ int tree_probe(const struct tree_reader *r, uint32_t shard, uint32_t names_max, 
 
 /* ---- pages ---- */
 
-/* Visits the entries, and prepares the request for the next page, whose position `after` then holds. */
+/* Visits the entries of a page, and prepares the request for the next page. `after` stores that request's position. */
 static int visit_page(struct tree_reader *r, struct bytes page, struct scan_request *request, struct buf *after,
                       bool *ret_has_more)
 {
@@ -84,7 +84,7 @@ static int visit_page(struct tree_reader *r, struct bytes page, struct scan_requ
     buf_set(after, r->skipped_len ? bytes_first(last.path, r->skipped_len) : last.path);
     if (r->skipped_len && after->len + 1 + KEY_COMPONENT_BYTES_MAX <= SCAN_PATH_BYTES_MAX) {
         buf_put_u8(after, '/');
-        memset(buf_grow(after, KEY_COMPONENT_BYTES_MAX), 0xff, KEY_COMPONENT_BYTES_MAX); /* No name follows this one. */
+        memset(buf_grow(after, KEY_COMPONENT_BYTES_MAX), 0xff, KEY_COMPONENT_BYTES_MAX); /* No name sorts after it. */
     }
     last.path = buf_bytes(after);
     scan_request_continue(request, &last);
@@ -126,8 +126,8 @@ static int send_lease(const struct lease *l, enum snapshot_lease_action action)
     return number;
 }
 
-/* Sends a request whose failure does not matter: the next page reports a snapshot that has ended, and one that is not
- * dropped ends by itself. */
+/* Sends a lease request, and ignores its failure: the next page reports an expired snapshot, and a snapshot that is not
+ * dropped expires by itself. */
 static void send_quietly(const struct lease *l, enum snapshot_lease_action action)
 {
     const struct buf why = l->store->why;
@@ -182,7 +182,8 @@ static int read_shard(struct tree_reader *r, uint32_t shard, bool takes_snapshot
     return takes_snapshot && !r->store->is_stale ? read_under_lease(r, &l) : read_pages(r, &l);
 }
 
-/* The probe finds the key's shard, and keeps a caller without rights, or an empty shard, from getting a snapshot. */
+/* Reads the key's shard, or every shard if the key is the root. A probe comes first. It finds the shard, and avoids
+ * taking a snapshot of an empty shard or for a caller without rights. */
 static int read_shards(struct tree_reader *r, bool takes_snapshot)
 {
     struct tree_reader names = {r->store, r->key, r->prefix};

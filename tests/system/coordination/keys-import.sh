@@ -30,6 +30,22 @@ check "replaces them" diff -r --no-dereference "$m/app" "$m/copy/of/app"
 "$rgkvfs" put --ttl 1h "$m/brief/key" v && "$rgkvfs" export "$m/brief" | "$rgkvfs" import "$m/brief2"
 check "a key keeps its TTL" says "3[0-9][0-9][0-9]" "$("$rgkvfs" get --json "$m/brief2/key" | jq .ttl)"
 
+# ---- what an import does not widen, shorten or replace ----
+
+mkdir -m 1777 "$m/odd" && mkfifo "$m/odd/pipe" && echo 1 >"$m/odd/a" && ln "$m/odd/a" "$m/odd/b"
+check "a pipe is left out" says "0 pipe: warning: left out*" "$(outcome sh -c '"$0" export "$1" >odd.json' "$rgkvfs" "$m/odd")"
+check "and never replaced" says "3 *pipe or a socket*" "$(echo '{"key":"pipe","link":"x"}' | kv import --overwrite "$m/odd")"
+(umask 0 && "$rgkvfs" import "$m/odd2" odd.json)
+check_same "no umask widens a mode" "$(stat -c %a "$m/odd2" "$m/odd2/a" | paste -sd' ')" "755 644"
+check "an open directory is named" says "3 *more users*" "$(echo '{"key":"./","mode":"0700"}' | kv import "$m/odd2")"
+check_same "hard links are overwritten" "$(grep -v '"./"' odd.json | kv import --overwrite "$m/odd")" 0
+check_same "so is a key with a TTL" "$(echo '{"key":"key","value":"s","mode":"0600"}' | kv import --overwrite "$m/brief2")" 0
+check_same "which loses it, and its readers" "$("$rgkvfs" get --json "$m/brief2/key" | jq -c '[.value, .ttl, .mode]')" '["s",null,"0600"]'
+printf '{"key":"big","value":"%02000000d","mode":"0400","ttl":100}\n' 0 >big.json
+check_same "a user imports a large read-only key" "$(kv_as 1000 import "$m/odd" <big.json)" 0
+check_same "with its TTL" "$("$rgkvfs" get --json "$m/odd/big" | jq -c '[.ttl, .mode]')" '[100,"0400"]'
+rm -r "$m/odd" "$m/odd2"
+
 # ---- prefixes, and the root ----
 
 chmod 755 "$m/app"
@@ -111,6 +127,9 @@ refused "line 2*port*in quotes" '{"key":"port","value":80}'
 refused "line 3*not JSON" '' '{"key":"cut","val'
 refused "base64" '{"key":"k","value_base64":"a b"}'
 refused "Consul" '[{"key":"k","value":"abcd"}]'
+refused "cut off" "$(head -n 1 all.json)"
+refused "cut off" "$(head -n -1 root.json)"
 refused "--limit" '{"header":{},"kvs":[],"more":true}'
-check "an empty input" says "3 *empty" "$(kv import "$m/target" </dev/null)"
+check "an empty input" says "3 *no keys" "$(kv import "$m/target" </dev/null)"
+check "another output of etcdctl" says "3 *no keys" "$(echo '{"header":{},"members":[]}' | kv import "$m/target")"
 done_testing

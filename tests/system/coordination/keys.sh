@@ -113,6 +113,7 @@ check "and does not write" says "3 *read-only*" "$(kv put "$work/ro/app/db/host"
 check_same "a mount of a prefix" "$(kv put "$work/prefix/a/b" 1) $(kv get "$m/app/db/a/b")" "0 0 1"
 echo -n queued >"$work/volume/f"
 check_same "get sees the writes of a volume's owner" "$(kv get "$work/volume/f")" "0 queued"
+check "the owner is sent to ordinary tools" says "3 *ordinary tools" "$(kv put "$work/volume/f" 1)"
 for command in "put $m/vol/f 1" "del --prefix $m/vol"; do
     # shellcheck disable=SC2086
     check "another mount cannot change a volume" says "3 *volume*" "$(kv $command)"
@@ -120,6 +121,8 @@ done
 check_same "no mount" "$(kv put --cluster="$controllers" /app/x 1) $(kv get --cluster="$controllers" app/x)" "0 0 1"
 credential writer "write app/db max=64K" && credential reader "read app/db"
 check_same "a credential has its directory" "$(by writer put k 1) $(cat "$m/app/db/k")" "0 1"
+check "a misspelt key file grants nothing" says "3 *keys/none*" "$(by none get k)"
+check "a key has no mount point" says "3 *without the mount point" "$(by writer put "$m/app/db/k" 2)"
 check "cannot leave it" says "3 *has a ..*" "$(by writer get ../x)"
 check "cannot remove it" says "3 *root*" "$(by writer del --prefix /)"
 check_same "one for reading reads" "$(by reader get k)" "0 1"
@@ -131,6 +134,8 @@ done
 is_full() { [[ $(by writer put "$RANDOM" "$(printf %040000d 0)") == "3 "*"that is full" ]]; }
 check "a credential's limit holds" wait_until 10 is_full
 check_same "it removes a tree" "$(by writer del --prefix a)" 0
+mkdir "$m/app/gone" && credential orphan "write app/gone" && rmdir "$m/app/gone"
+check "a credential without its directory" says "3 *directory does not exist*" "$(by orphan get k)"
 echo "remove writer" >"$m/.ctrl/keys"
 is_revoked() { [[ $(by writer get k) == "2 "* ]]; }
 check "a revoked credential is refused" wait_until 30 is_revoked
