@@ -655,8 +655,9 @@ MUST_USE static enum rgkv_err use_snapshot(struct options *o, struct buf *why)
     return RGKV_OK;
 }
 
-/* A stale copy never changes and takes no change, so the kernel may cache it, and the mount needs no leases, pins,
- * locks or watches. mount(8) adds `rw` by itself. Other users stay out, because the copy may have missed a chmod. */
+/* Checks and sets the options for -o stale. A stale copy is immutable, so the kernel may cache it, and the mount needs
+ * no leases, pins, locks or watches. `rw` is not refused, because mount(8) adds it by itself. Other users are kept out,
+ * because the copy may have missed a chmod. */
 MUST_USE static enum rgkv_err use_stale(struct options *o, struct buf *why)
 {
     static const char *const refused[] = {"volume=", "snapshot=", "data=",    "wait=",    "fsname=", "cache=",

@@ -10,8 +10,8 @@
 
 #define READY "ready on "
 
-/* Starts the server with `out` as its standard output. It keeps no other stream of ours, because a caller may wait for
- * the end of those. */
+/* Starts the server with `out` as its standard output. The server inherits none of our other streams, because our
+ * caller may wait for EOF on them. */
 static pid_t start_server(const char *data_dir, const char *key_file, int out)
 {
     char rgkvd[PATH_MAX];

@@ -1,8 +1,8 @@
 /* Access to this machine's *stale copy*: the files that its node holds, read without a quorum.
  *
  * A child process, `rgkvd --serve-stale`, answers reads as a small cluster would (node/stale_copy.h). All its replies
- * are of one moment. It refuses all changes, watches and requests to the controller with NOT_PERMITTED, and fails the
- * reads of a shard that this machine lacks with DAMAGED. It writes no file, and ends with the calling thread. */
+ * show the same point in time. It refuses all changes, watches and requests to the controller with NOT_PERMITTED. Reads
+ * of a shard that this machine lacks fail with DAMAGED. The child writes no file, and ends with the calling thread. */
 #ifndef RGKV_FUSE_HOST_STALE_H
 #define RGKV_FUSE_HOST_STALE_H
 

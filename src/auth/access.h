@@ -28,8 +28,8 @@
 /* The names of tokens begin with one of these (token_list.h). */
 #define ACCESS_NODE_TOKEN "token:node:"
 #define ACCESS_CLIENT_TOKEN "token:client:"
-/* The remedy for each failure of an invite that a key file without an exchange would avoid. */
-#define ACCESS_REUSABLE_ADVICE "for a file that can be copied or read-only, add the word reusable to rgkvfs invite"
+/* The advice in each error of an invite that a reusable credential would avoid. */
+#define ACCESS_REUSABLE_ADVICE "for a copyable or read-only key file, add the word reusable to rgkvfs invite"
 
 enum access_right { ACCESS_READ = 1, ACCESS_WRITE, ACCESS_ADMIN };
 struct access_line {

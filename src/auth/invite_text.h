@@ -10,10 +10,11 @@
 
 struct invite {
     struct access_line line; /* `once` is set unless the credential is reusable. The caller sets the key. */
-    bool names_mountpoint;   /* PATH began with the mount point, which `line` lacks. */
+    bool names_mountpoint;   /* PATH began with the mount point, which was stripped from `line`. */
 };
 
-/* `mountpoint` is the absolute path of the mount that gets the line. INVALID with a sentence. */
+/* Parses the line. `mountpoint` is the absolute path of the mount that receives it. Fails with INVALID and a
+ * message. */
 MUST_USE enum rgkv_err invite_parse(struct bytes text, const char *mountpoint, struct invite *ret_i, struct buf *why);
 
 #endif

@@ -9,7 +9,7 @@
  *
  * Groups apply this to the text of user.rgkv.max, so a change of what it accepts needs a new format. */
 MUST_USE enum rgkv_err size_parse(struct bytes text, uint64_t *ret_bytes);
-/* Returns a clause to append to the refusal of that text, beginning with "; ", or "" if no common mistake is found. */
+/* Returns a hint, beginning with "; ", to append to the error for an invalid size. "": no common mistake was found. */
 const char *size_hint(struct bytes text);
 
 /* Appends a size for people, rounded to one decimal: "512 B", "64 MiB", "1.5 GiB". */

@@ -18,7 +18,8 @@ bool lifetime_is_xattr(struct bytes name)
 
 bool lifetime_is_renewal(struct bytes name, struct bytes value)
 {
-    const struct bytes with_nul = bytes_of(LIFETIME_RENEW_VALUE, sizeof LIFETIME_RENEW_VALUE); /* A caller follows. */
+    /* The value may be followed by a NUL and a struct txn_caller. */
+    const struct bytes with_nul = bytes_of(LIFETIME_RENEW_VALUE, sizeof LIFETIME_RENEW_VALUE);
     return is_ttl_xattr(name) && (bytes_eq(value, bytes_str(LIFETIME_RENEW_VALUE)) || bytes_starts(value, with_nul));
 }
 

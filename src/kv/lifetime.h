@@ -6,7 +6,7 @@
  * Since FORMAT_KEYS, the value `renew` restarts a TTL without changing the file, and user.rgkv.remaining shows the
  * seconds that are left. A group with an older format refuses that value as INVALID, and lacks that attribute.
  *
- * They are no part of the file's xattr row, so they are never listed, and copies lack them. Since FORMAT_HISTORIES a
+ * These attributes are not in the file's xattr row, so they are never listed or copied. Since FORMAT_HISTORIES a
  * snapshot has LIFETIME_KEPT_XATTR in their place, by which backups and rollbacks let the restored file expire too.
  * In a KV_XATTR_SET the value may be followed by a NUL and a struct txn_caller, for whom the shard checks modes.
  *

@@ -119,7 +119,7 @@ static void visit_children(struct fact_walk *w, bool more)
 
 static bool is_name(struct bytes name) { return kv_key_check(name) == RGKV_OK && !memchr(name.data, '/', name.len); }
 
-/* Appends the facts of a read. False: it has none, because a part of them might be wrong. */
+/* Appends the facts of a read. Appends nothing and returns false if some of them might be wrong. */
 static bool facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply *r, bool is_batch)
 {
     const struct kv_request *q = o->q;

@@ -107,7 +107,8 @@ static bool hold_fields_fit(const struct kv_request *q)
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
 
-/* The gate checks only the key of a GET. So its batch needs a directory number, which the machine confines itself. */
+/* True if the request may carry a batch. The access gate checks only the key of a GET, not its siblings. A GET must
+ * therefore name its directory by inode number, which the state machine confines itself. */
 static bool batch_fields_fit(const struct kv_request *q)
 {
     bool of_siblings = q->op == KV_GET && by_number(key_parent(q->key)) && q->list_after.len <= KEY_COMPONENT_BYTES_MAX;

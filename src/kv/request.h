@@ -188,8 +188,8 @@ struct kv_request {
     uint64_t n_numbers;      /* NUMBERS */
     uint64_t reports_hash;   /* LOCK_RENEW: see lock/protocol.h. */
     uint64_t offset, length; /* GET */
-    /* GET, LIST with `lease`: the facts also have the values of up to so many small files (cache/facts.h). The sender's
-     * view has FORMAT_KEYS; the group need not. */
+    /* GET, LIST with `lease`: the maximum number of small files whose values the facts include (cache/facts.h). The
+     * sender's view must have FORMAT_KEYS, but the group need not. */
     uint64_t batch_files;
     struct {
         uint64_t names_max; /* 0: a full page. */

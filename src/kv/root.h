@@ -12,7 +12,7 @@
 #include "kv/kv.h"
 
 #define KV_ROOT_SHARD 0u
-#define KEY_LIST_FILE ".rgkvfs-keys" /* A name in the root that is no user's file (node/core/list_guard.h). */
+#define KEY_LIST_FILE ".rgkvfs-keys" /* A reserved name in the root (node/core/list_guard.h). */
 
 /* The merged replies. Their order does not matter, and an old or repeated reply does no harm. */
 struct kv_root {

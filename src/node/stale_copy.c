@@ -55,8 +55,8 @@ enum rgkv_err stale_copy_position(struct table *t, const struct manifest_replica
     return RGKV_OK;
 }
 
-/* Applies a command as a run of its own. It does not ask kv_waits(): that save only completes the record of a move,
- * which nobody pulls from this copy. */
+/* Applies and finishes a single command. It ignores kv_waits(), because the save that kv_waits() asks for only
+ * completes the record of a move, and nobody pulls that record from this copy. */
 static enum rgkv_err apply(struct kv *k, const struct kv_command *command)
 {
     struct kv_result result;
@@ -79,9 +79,9 @@ static enum rgkv_err apply_entry(struct kv *k, const struct raft_entry *e, struc
     return err;
 }
 
-/* Applies the whole log, as a recovery would. The commit index is no bound, because a follower learns it late and
- * stores it later still: the newest acknowledged changes lie beyond it. A log that does not continue the table is older
- * than the table (P23). */
+/* Applies the whole log, as a recovery would. It does not stop at the commit index, because a follower learns that
+ * index late and stores it later still, so the newest acknowledged changes lie beyond it. A log that does not continue
+ * the table is older than the table (P23), and is ignored. */
 static enum rgkv_err apply_log(struct kv *k, struct applied *a, const struct wal_recovered *log)
 {
     const bool continues = log->compacted_index == a->index && log->compacted_term == a->term;
@@ -112,15 +112,16 @@ enum rgkv_err stale_copy_add(struct stale_copy *c, const struct manifest_replica
 
 /* ---- the choice among the replicas ---- */
 
-/* Returns a higher number for a newer copy of a shard, and 0 for an incomplete one. At the end of a move the source is
- * frozen and the target is prepared. Both are whole, and equal until the target serves at the same epoch. */
+/* Ranks a copy of a shard: a newer copy ranks higher, and an incomplete one ranks 0. At the end of a move, the source
+ * is frozen and the target is prepared. Both are complete, and rank equally until the target serves at the same
+ * epoch. */
 static uint64_t rank_of(const struct kv_shard_status *s)
 {
     const bool is_whole = s->state == KV_SERVING || s->state == KV_FROZEN || s->state == KV_PREPARED;
     return is_whole ? 1 + 2 * s->epoch + (s->state == KV_SERVING) : 0;
 }
 
-/* Makes the machine serve the shard, or stop serving it, by the commands of a move. Returns true if it serves. */
+/* Makes the state machine start or stop serving the shard, using the commands of a move. Returns true if it serves. */
 static bool set_serving(struct kv *k, uint32_t shard, bool serves)
 {
     struct kv_shard_status s;
@@ -133,8 +134,9 @@ static bool set_serving(struct kv *k, uint32_t shard, bool serves)
     return !apply(k, &command) && serves;
 }
 
-/* Returns the index of the only machine that serves the shard from now on, or n_machines. A listing of the root asks
- * each machine for all shards that it serves, so the older copies must stop. */
+/* Chooses the state machine with the newest copy of the shard, and returns its index, or n_machines if there is none.
+ * The others stop serving the shard, because a listing of the root asks each state machine for all shards that it
+ * serves. */
 static unsigned choose_machine(struct stale_copy *c, uint32_t shard)
 {
     unsigned best = c->n_machines;

@@ -1,7 +1,7 @@
 /* A node's *stale copy*: the files that its own replicas hold, read without a quorum. Pure.
  *
  * Each replica's table is only read. The entries that its log has beyond the table are applied in memory, and are never
- * saved. The copy does not change afterwards, so all reads of it are of one moment.
+ * saved. The copy does not change afterwards, so all reads see the same point in time.
  *
  * The copy answers a client's messages as a small cluster would. Its view has one group for each replica, and one more
  * for the shards that no replica holds. That group fails each read, so a missing shard never looks empty. */

@@ -29,7 +29,8 @@ static enum rgkv_err check_secret(const char *file, const char *node_file, struc
     return err;
 }
 
-/* Only a node that was created without a key has an odd id (tls/key.h). It has no secret until it gets a key file. */
+/* Checks the cluster secret, unless the node has none. A node has no secret if it was created without a key, which
+ * gives it an odd id (tls/key.h), and it has not received a key file since. */
 static enum rgkv_err check_key(const struct options *o, const struct manifest *m, struct buf *why)
 {
     char usual[KEY_PATH_BYTES], node_file[VFS_PATH_BYTES];

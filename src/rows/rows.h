@@ -47,7 +47,8 @@
  *                                                         the value is le64 the file's size, if high is 1
  *        'm' be64 ino                                     the index row of a file that went to another shard
  *        'p' 0 dentry                                     nothing: the meta rows after this dentry key get their index rows (dentry.c)
- *        'r' be64 snapshot rowkey                         the hold list of a dropped snapshot, from that row on; or a leased snapshot, unless it was renewed
+ *        'r' be64 snapshot rowkey                         the hold list of a dropped snapshot, from that row on;
+ *                                                         or a leased snapshot, unless it was renewed
  *        's' be64 client                                  a session, if it was not used since; else queued again
  *        't' be64 generation                              an upload, if nobody added to it since; else queued again
  *        'u' 0 prefix                                     nothing: the usage pass of that directory goes on (kv/usage/usage.h)
@@ -157,7 +158,7 @@ enum { QUEUE_CHUNK = 'c', QUEUE_GENERATION = 'g', QUEUE_HISTORY = 'a', QUEUE_SES
        QUEUE_BACKFILL = 'p', QUEUE_MOVED = 'm', QUEUE_SHARED = 'w', QUEUE_RELEASE = 'r' };
 #define FS_SNAPSHOT_BYTES 16u
 #define FS_SNAPSHOT_INDEXED_BYTES 17u
-#define FS_SNAPSHOT_LEASED_BYTES 25u /* It ends with the le64 time at which the lease does. */
+#define FS_SNAPSHOT_LEASED_BYTES 25u /* The last field is the lease's end time, as le64. */
 #define SHARED_ROW_BYTES 4u
 #define SHARED_ROW_LONG_BYTES 28u
 #define QUEUE_SHARER_BYTES 16u     /* value of a QUEUE_SHARED row, if it has one */

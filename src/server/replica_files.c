@@ -274,7 +274,7 @@ void replica_files_inspect(struct vfs *v, struct table_rocks_shared *shared, con
     buf_release(&why);
 }
 
-/* Adds the extents to a table that was opened from `path` only for reading. Takes `inner`. */
+/* Wraps `inner`, a table opened read-only from `path`, so that it also reads extents. Takes ownership of `inner`. */
 static enum rgkv_err add_extents_to_read(struct replica_files *f, const char *path, struct table *inner,
                                          struct table **ret_t, struct buf *why)
 {

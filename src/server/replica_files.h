@@ -53,8 +53,9 @@ MUST_USE enum rgkv_err replica_files_open_log(struct replica_files *f, bool dele
 /* Returns the table from which to supply rows to other members (P131), or NULL. A copy whose log is damaged has no open
  * table, and opens it here only for reading. Several threads may call this at once. */
 struct table *replica_files_supplier(struct replica_files *f);
-/* These two open the table only for reading, and read the log's entries after the index `applied`. They change no file,
- * so another process may have the replica open. The results are the caller's. NOT_FOUND may come without a sentence. */
+/* The first function opens the table read-only, and the second reads the log's entries after the index `applied`. They
+ * change no file, so another process may have the replica open. The caller owns the results. NOT_FOUND may come without
+ * a sentence. */
 MUST_USE enum rgkv_err replica_files_view_table(struct replica_files *f, struct table **ret_t, struct buf *why);
 MUST_USE enum rgkv_err replica_files_view_log(struct replica_files *f, uint64_t applied,
                                               struct wal_recovered *ret_recovered, struct buf *why);

@@ -27,13 +27,14 @@ struct stale_server {
     struct conns *conns;
     struct conns_handshake handshake;
     struct tls_identity *identity;
-    struct held_poll *polls; /* Answered at the next sweep, because a client polls again at once. */
+    struct held_poll *polls; /* Held until the next sweep, because a client polls again after each reply. */
     size_t n_polls, polls_cap;
 };
 
 /* ---- the files ---- */
 
-/* Opens the table before the log, because a running node shortens its log only after the table has the entries. */
+/* Adds one replica's table and log to the copy. The table is opened first, because a running node shortens its log only
+ * after the table has the entries. */
 static enum rgkv_err add_files(struct stale_copy *copy, const struct manifest_replica *r, struct replica_files *f,
                                struct buf *why)
 {

@@ -43,7 +43,8 @@ static bool is_on_a_mount(const char *path)
     return there.rgkvfs;
 }
 
-/* True if the path lies below the mount point by which the mount knows itself, so that the mount will translate it. */
+/* True if `path` is below the mount point that the mount reports in mount/options. The mount translates such a path
+ * into one from the cluster's root. */
 static bool is_below_mountpoint(const char *mount, const char *path)
 {
     struct buf options = {0}, top = {0};
@@ -59,7 +60,8 @@ static bool is_below_mountpoint(const char *mount, const char *path)
     return is_below;
 }
 
-/* Refuses a PATH that the mount would take literally, although it is meant as a place on this machine. */
+/* Prints an error and returns false if PATH looks like a local path on an rgkvfs mount, but the mount would take it
+ * literally as a path from the cluster's root. */
 static bool check_path(const char *mount, const char *path)
 {
     struct buf name = {0};
@@ -74,7 +76,8 @@ static bool check_path(const char *mount, const char *path)
     return false;
 }
 
-/* Writes the line with PATH in quotes where needed, so that no character of PATH counts as a space. */
+/* Writes the request to .ctrl/invite, and reads the key file into `key`. PATH is quoted where needed, so that none of
+ * its characters is taken for a separator. */
 static int ask(const struct invocation *in, struct buf *key)
 {
     struct buf line = {0};

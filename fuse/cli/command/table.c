@@ -148,8 +148,8 @@ const struct command commands[] = {
         .operands = "[OPTION...] KEY [VALUE]",
         .summary = "store a value atomically, and make its missing directories",
         .details = "Without VALUE it stores its standard input, up to 1,000,000 bytes.\n\n"
-                   "  --ttl TIME  remove the key when it has not changed for so long\n"
-                   "  --if ETAG   only if the key still has this etag of get --json\n"
+                   "  --ttl TIME  remove the key when it has not changed for TIME\n"
+                   "  --if ETAG   only if the key still has this etag, from get --json\n"
                    "  --if-absent only if the key does not exist\n" HELP_CLUSTER
                    "\n  rgkvfs put /mnt/kv/app/db/host 10.0.0.5\n" HELP_STATUS("the condition is false"),
         .syntax = SYNTAX_RAW,
@@ -161,7 +161,7 @@ const struct command commands[] = {
         .operands = "[--prefix | --if ETAG] [--cluster[=HOST,...]] KEY",
         .summary = "remove a key atomically, or a tree step by step",
         .details = "  --prefix    remove KEY and all keys below it. This is not atomic\n"
-                   "  --if ETAG   only if the key still has this etag of get --json\n" HELP_CLUSTER
+                   "  --if ETAG   only if the key still has this etag, from get --json\n" HELP_CLUSTER
                    "\n  rgkvfs del --prefix /mnt/kv/app/db\n" HELP_STATUS("no such key, or the condition is false"),
         .syntax = SYNTAX_RAW,
         .own_operands = true,
@@ -171,7 +171,7 @@ const struct command commands[] = {
         .name = "export",
         .operands = "[--prefix TEXT] [--cluster[=HOST,...] | --stale[=DIR]] DIRECTORY",
         .summary = "print all keys below a directory as lines of JSON",
-        .details = "The keys of a top-level directory are all of one moment. The last line has the\n"
+        .details = "Each top-level directory is read from one snapshot. The last line gives the\n"
                    "revision for rgkvfs watch --after.\n\n"
                    "  --prefix TEXT\n"
                    "              only the keys whose path from DIRECTORY begins with TEXT\n" HELP_CLUSTER HELP_STALE
@@ -183,7 +183,7 @@ const struct command commands[] = {
     {
         .name = "import",
         .operands = "[--overwrite] DIRECTORY [FILE]",
-        .summary = "store the keys of an export, of etcdctl or of Consul below a directory",
+        .summary = "store keys exported from rgkvfs, etcd or Consul below a directory",
         .details = "It checks all keys before it stores any. Each key is stored atomically, but the\n"
                    "import as a whole is not. Without FILE it reads its standard input.\n\n"
                    "  --overwrite replace the keys that exist\n\n"
@@ -371,7 +371,7 @@ const struct command commands[] = {
         .operands = "NAME read|write|admin [PATH] [max=SIZE] [reusable]",
         .summary = "create a credential for another machine, and print its key file",
         .details = "read and write need PATH, a directory below the cluster's root, or / for all files. max= sets a\n"
-                   "quota. The key file works once, and within an hour. With reusable it can be copied and\n"
+                   "quota. The key file works once, and within an hour. With reusable it can be copied, may be\n"
                    "read-only, and works until you revoke it. See rgkv-security(7).\n\n"
                    "  (umask 077; rgkvfs invite web write projects/web > web.key)\n",
         .count_operands = command_invite_operands,
@@ -437,7 +437,7 @@ const struct command commands[] = {
         .summary = "keep a value in a file for as long as a command runs",
         .details = "It creates FILE, and removes it when COMMAND has ended. It ends COMMAND and its children if FILE\n"
                    "is removed or replaced, or cannot be renewed. See rgkv-expiry(7).\n\n"
-                   "  --ttl TIME   FILE expires so long after this machine has failed; at least 10s, the default\n\n"
+                   "  --ttl TIME   FILE expires TIME after this machine fails; at least 10s, the default\n\n"
                    "  rgkvfs register /mnt/kv/web/$HOSTNAME 10.0.0.5:8080 -- /usr/local/bin/web\n\n"
                    "Exit status: that of COMMAND; 64 wrong usage; 69 COMMAND cannot be run; 73 FILE cannot be\n"
                    "created; 75 COMMAND was ended because the registration was lost or not confirmed.\n",

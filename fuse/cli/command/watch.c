@@ -1,8 +1,8 @@
 /* rgkvfs watch: prints the lines of files below .ctrl/watch.
  *
- * The command has a watch for each symbolic link in its path, and one for the end of that route (watch_route.h). A line
- * that may have changed the route is printed only when the watches of the new route have begun. A program that reads
- * the path after each line therefore misses no change. */
+ * The command keeps one watch for each symbolic link in its path, and one for the file that the path resolves to. These
+ * are the *stops* of the path's *route* (watch_route.h). A line that may have changed the route is printed only after
+ * the watches of the new route have begun. A program that reads the path after each line therefore misses no change. */
 #include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
@@ -89,7 +89,7 @@ static int refuse(const char *sentence)
 
 /* ---- lines ---- */
 
-/* Takes the first line of `rest`, which has a newline. */
+/* Removes and parses the first line of `rest`, which must contain a newline. */
 static struct line take_line(struct bytes *rest)
 {
     struct line l = {.text = bytes_take_word(rest, "\n")};
@@ -115,7 +115,7 @@ static void print_line(void *arg, struct bytes line)
     buf_release(&text);
 }
 
-/* Prints a line of the command's own. */
+/* Prints a line that the command generates itself, rather than one from a watch. */
 static void print_event(struct watch_command *w, const char *word, uint64_t revision, const char *path)
 {
     struct buf line = {0};
@@ -137,7 +137,7 @@ static int open_watch(const char *mount, const char *inner, const char *after)
     return fd;
 }
 
-/* ENODATA: the watch has ended. */
+/* Appends up to `size` bytes from the watch to s->input. ENODATA: the watch has ended. */
 static int read_stream(struct stream *s, size_t size)
 {
     uint8_t block[READ_BYTES];
@@ -173,7 +173,7 @@ static void close_streams(struct watch_command *w)
     w->listing = NULL;
 }
 
-/* The end of the route comes last, so w->revision is its revision. */
+/* Opens a watch for each stop of the route. The end is opened last, so w->revision becomes the end's revision. */
 static int open_streams(struct watch_command *w, const char *after)
 {
     int number = 0;
@@ -185,7 +185,8 @@ static int open_streams(struct watch_command *w, const char *after)
     return number;
 }
 
-/* Watches w->route, and any newer route, until the route is still the same after its watches have begun. */
+/* Opens the watches of w->route, and resolves the path again. Repeats this until the route has not changed
+ * meanwhile. */
 static int watch_route(struct watch_command *w, const char *after)
 {
     for (;;) {
@@ -208,7 +209,8 @@ static int open_now(void *arg, const char *path)
     return open_watch(route_end(w->route)->place.mount, path, "");
 }
 
-/* The watch runs already, so no change falls between the listing and the lines that follow. */
+/* Prints `exists` for everything at the end of the route. The watch is already running, so no change is lost between
+ * the listing and the lines that follow. */
 static int list(struct watch_command *w)
 {
     const struct stop *end = route_end(w->route);
@@ -231,8 +233,8 @@ static bool is_temporary(int number)
     return number == EHOSTDOWN || number == ETIMEDOUT || number == EINTR || number == ENOENT;
 }
 
-/* Moves the watches if the route has changed, or in any case with `must`. It waits out an outage. While the path stays
- * missing the old watch is kept, so that no line is lost between two watches. */
+/* Resolves the path again, and reopens the watches if the route has changed or `must` is set. Retries during an outage.
+ * While the path stays missing, the old watch is kept, so that no line is lost between two watches. */
 static int reroute(struct watch_command *w, bool must, bool *ret_moved)
 {
     for (*ret_moved = false;; usleep(RETRY_US)) {
@@ -253,7 +255,8 @@ static int reroute(struct watch_command *w, bool must, bool *ret_moved)
     }
 }
 
-/* Reports what a new route leads to. `announces`: the path was missing, and no line has named it. */
+/* Prints the lines for the file at the end of a new route. If the path was missing and `announces` is set, no line has
+ * reported its creation yet, so this function prints one. */
 static int show_new_end(struct watch_command *w, bool was_missing, bool announces)
 {
     const struct stop *end = route_end(w->route);
@@ -265,7 +268,8 @@ static int show_new_end(struct watch_command *w, bool was_missing, bool announce
     return w->list || (was_missing && is_dir) ? list(w) : 0;
 }
 
-/* Handles a line of a link's watch. It gets a revision at which the watch of the route's end can resume. */
+/* Handles a line from a link's watch. The line is printed with a revision from which a watch of the route's end can
+ * resume. */
 static int link_changed(struct watch_command *w, unsigned stop, struct line l, bool *ret_moved)
 {
     struct buf line = {0}, paths = {0}; /* Copies, because the stream may be closed. */
@@ -281,7 +285,7 @@ static int link_changed(struct watch_command *w, unsigned stop, struct line l, b
     return number || !*ret_moved ? number : show_new_end(w, was_missing, false);
 }
 
-/* Handles a line of the directory in which a missing path is awaited. Only lines about that path are printed. */
+/* Handles a line from the deepest existing ancestor of a missing path. Only lines about that path are printed. */
 static int ancestor_changed(struct watch_command *w, struct line l, bool *ret_moved)
 {
     struct buf text = {0};
@@ -340,8 +344,8 @@ static int serve(struct watch_command *w, unsigned stop)
     return number;
 }
 
-/* Waits for the watches, and serves the first that has lines: a link goes before its old target. The command ends when
- * its output is closed, so `rgkvfs watch DIR | head -n 1` needs no second change. */
+/* Waits for input, and serves the first watch that has lines, so that a link is handled before its old target. The
+ * command ends when its output is closed, so `rgkvfs watch DIR | head -n 1` exits without a second change. */
 static int serve_next(struct watch_command *w)
 {
     struct pollfd fds[ROUTE_STOPS_MAX + 1];
@@ -393,7 +397,7 @@ static int check_route(const struct watch_command *w)
     return code;
 }
 
-/* Only the start of a watch has a time limit. */
+/* Resolves the path and opens its watches. Only this phase of the command has a time limit. */
 static int begin(struct watch_command *w)
 {
     struct patience p;

@@ -80,7 +80,8 @@ static int step(struct walk *w)
     return is_link ? follow_link(w, next) : join(w->real, next, "");
 }
 
-/* The names after ".." depend on what will be created, so the awaited path ends before it. */
+/* Sets r->awaited to the route's end plus the unresolved names in `rest`. It stops before "..", because the meaning of
+ * later names depends on what will be created. */
 static int note_awaited(struct route *r, char *rest)
 {
     int number = 0;

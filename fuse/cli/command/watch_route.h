@@ -19,14 +19,14 @@ struct stop {
 struct route {
     char path[PATH_MAX];       /* Absolute, with its links. */
     int missing;               /* 0, or why the path leads nowhere: ENOENT, ENOTDIR or ELOOP. */
-    struct mount_path awaited; /* If it is missing: the end, followed by the names that are left. */
+    struct mount_path awaited; /* If `missing`: the end's path plus the unresolved names. */
     bool is_link;              /* The last name of the path is a symbolic link. */
     bool is_outdated;          /* The path was relative, and the kernel still has the directory's old name. */
     unsigned n_stops;          /* The links, and then the end. */
     struct stop *stops;
 };
 
-/* Returns 0 or an errno. It has no time limit of its own. */
+/* Resolves `path` into a new route. Returns 0 or an errno, and has no time limit of its own. */
 MUST_USE int route_find(const char *path, struct route **ret_route);
 void route_free(struct route *r); /* NULL is fine. */
 
@@ -36,10 +36,10 @@ const char *route_shown_path(const struct route *r);           /* For the line `
 /* True if the watches of one route serve the other, too. Two missing paths may end at different directories. */
 bool route_equals(const struct route *a, const struct route *b);
 bool route_end_equals(const struct route *a, const struct route *b);
-/* True if the stop has the top-level name of the end, so that their revisions can be compared. */
+/* True if the stop is in the same top-level directory as the end, so that their revisions can be compared. */
 bool route_shares_shard(const struct route *r, unsigned stop);
 
-/* How the paths of a line concern a missing path. */
+/* How the paths in a watch line relate to the missing path. "One" below means one of the line's paths. */
 enum route_relation {
     RELATION_NONE,
     RELATION_ON_THE_WAY, /* One is a name between the end and the awaited path. */

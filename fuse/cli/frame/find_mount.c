@@ -27,7 +27,7 @@ struct found_mounts {
 
 /* Leaves the innermost mount of the working directory in `ret_path`, or else the last one. With `needs_ctrl` the
  * function asks each mount, which may hang. The plug-in's mounts never have control files, and only root could ask
- * them. A stale copy counts only for a user who has entered it. */
+ * them. A stale copy is considered only if it contains the working directory. */
 static void scan_mounts(bool needs_ctrl, char ret_path[PATH_MAX], struct found_mounts *found)
 {
     char here[PATH_MAX];

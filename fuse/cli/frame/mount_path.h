@@ -11,7 +11,8 @@ struct mount_path {
     char inner[PATH_MAX]; /* The path from there. It is empty for the mount point itself. */
 };
 
-/* `real` is absolute, exists, and has no symbolic link before its last name. Returns 0 or an errno. */
+/* Splits `real`, which must be absolute, exist, and contain no symbolic link before its last component. Returns 0 or an
+ * errno. */
 MUST_USE int mount_path_split(const char *real, struct mount_path *ret_path);
 /* Appends a name, which need not exist, to the inner path. Returns 0 or ENAMETOOLONG. */
 MUST_USE int mount_path_append(struct mount_path *path, const char *name);

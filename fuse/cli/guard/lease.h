@@ -14,7 +14,7 @@ enum lease_state {
     LEASE_LOCAL_OPTION, /* -o locks=local */
     LEASE_UNSUPPORTED,  /* The file is on another file system. */
     LEASE_NO_MOUNT,     /* The mount has ended. */
-    LEASE_REVOKED,      /* It is lost, but it has excluded nobody, so the command gets time to end. */
+    LEASE_REVOKED,      /* Lost, but it gave no mutual exclusion, so the command gets time to exit. */
     LEASE_UNKNOWN,      /* The query failed for another reason. */
 };
 

@@ -159,7 +159,8 @@ struct periodic_run {
     uint64_t started_s;
 };
 
-/* Exits if the period has had its run, or if a success could not be recorded, which would repeat the job endlessly. */
+/* Begins a run of a periodic job. Exits if the job has already succeeded in this period. Also exits if the record is
+ * not writable, because the job would then repeat endlessly. */
 static struct periodic_run begin_periodic_run(const struct invocation *a, int locked)
 {
     struct timespec now; /* time(2) lags by a tick, so it may still show the period before cron's minute. */
@@ -175,7 +176,8 @@ static struct periodic_run begin_periodic_run(const struct invocation *a, int lo
     return (struct periodic_run){file, (uint64_t)now.tv_sec};
 }
 
-/* This process still holds the lock, so the next holder sees the record. If the lock is lost, the write is fenced. */
+/* Records the run's success. This process still holds the lock, so the next holder sees the record. If the lock was
+ * lost, the write is fenced. */
 static void record_success(const struct invocation *a, const struct periodic_run *run)
 {
     patience_set_statuses(EX_TEMPFAIL, EX_TEMPFAIL);
@@ -184,7 +186,8 @@ static void record_success(const struct invocation *a, const struct periodic_run
         fail(a, EX_TEMPFAIL, "the command may be repeated, because its success cannot be recorded in", strerror(errno));
 }
 
-/* Most calls of a periodic job are not needed, and they must not pile up behind a long run. */
+/* Makes -n and -E 0 the defaults of --every. Most calls of a periodic job have nothing to do, and must not pile up
+ * behind a long run. */
 static struct invocation with_defaults(struct invocation a)
 {
     if (a.period_s && !a.has_wait)
@@ -196,7 +199,7 @@ static struct invocation with_defaults(struct invocation a)
 
 /* ---- the command ---- */
 
-/* `command` follows FILE and an optional "--". Returns NULL if the operands are right. */
+/* Checks the operands. `command` follows FILE and an optional "--". */
 static enum rgkv_err check_operands(const struct invocation *a, char *const *command, struct buf *why)
 {
     if (!a->n_words)

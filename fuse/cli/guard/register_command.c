@@ -14,7 +14,7 @@
 #include "kv/lock/protocol.h"
 #include "loop/clock.h"
 
-#define TTL_S_MIN 10u /* With this TTL the command has the deadlines of a lock. */
+#define TTL_S_MIN 10u /* With this TTL, the command is signalled at the same times as under a lock. */
 #define RENEW_US 1000000u
 #define REMOVAL_S_MAX 5u
 
@@ -57,8 +57,9 @@ struct remover {
     int pipe;
 };
 
-/* It has its own session and blocks signals, because those for the job must not end it first. It closes the standard
- * streams, whose reader would wait for it. In an outage it gives up, and the file expires. */
+/* Runs the remover: waits for a byte or EOF on `input`, and then removes the file. The process starts its own session
+ * and blocks signals, so that signals for the job cannot kill it first. It closes the standard streams, because their
+ * reader would otherwise wait for it. In an outage it gives up, and the file expires. */
 [[noreturn]] static void remove_at_end_of(int input)
 {
     sigset_t signals;
@@ -93,14 +94,15 @@ static struct remover remover_start(void)
     return (struct remover){-1, -1};
 }
 
-/* Lets the remover work, and returns true if it has succeeded. A remover in a frozen mount may be unable to exit. */
+/* Tells the remover to remove the file, and returns true if it succeeds. The wait is limited, because a remover that is
+ * blocked in a frozen mount may be unable to exit. */
 static bool remover_finish(struct remover r)
 {
     int status;
     pid_t ended = 0;
     if (r.pipe < 0)
         return false;
-    (void)!write(r.pipe, "", 1); /* A poller in a frozen mount still holds the pipe. */
+    (void)!write(r.pipe, "", 1); /* Closing is not enough: a poller in a frozen mount still holds the pipe. */
     close(r.pipe);
     for (uint64_t until_us = clock_boot_us() + REMOVAL_S_MAX * 1000000ull; !ended && clock_boot_us() < until_us;)
         if (!(ended = waitpid(r.pid, &status, WNOHANG)))

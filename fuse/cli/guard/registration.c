@@ -13,7 +13,7 @@
 #include "kv/lifetime.h"
 
 #define ETAG_XATTR "user.rgkv.etag"
-#define TRIES_MAX 16u /* Of a transaction whose file changes meanwhile. */
+#define TRIES_MAX 16u /* The attempts of a transaction whose file keeps changing. */
 
 int registration_init(struct registration *r, const char *file, const char *value, uint32_t ttl_s, struct buf *why)
 {
@@ -89,7 +89,8 @@ static int commit(const struct registration *r, struct buf *text, struct buf *wh
 
 /* ---- creating ---- */
 
-/* Adds the lines that make room for the new file. EEXIST: the name belongs to a permanent file. */
+/* Appends the transaction lines that require the name to be free, or remove the expiring file that has it. EEXIST: the
+ * name belongs to a permanent file. */
 static int add_takeover(const struct registration *r, struct buf *text)
 {
     struct registration_text etag, lifetime, again;
@@ -161,7 +162,8 @@ static int try_confirm(const struct registration *r, const struct registration_t
     return commit(r, &text, NULL);
 }
 
-/* The same for the current file. A file stays ours after touch(1) or chmod(1), although its etag changes. */
+/* Like try_confirm(), but reads the file's current etag, and retries if it changes. A file stays ours after touch(1) or
+ * chmod(1), although its etag changes. */
 static int confirm(struct registration *r, bool removes)
 {
     struct registration_text etag, refused = {};
@@ -170,7 +172,7 @@ static int confirm(struct registration *r, bool removes)
         if (number || (!removes && !strcmp(etag.text, r->etag.text)))
             return gone_if_missing(number);
         if (!strcmp(etag.text, refused.text))
-            return REGISTRATION_GONE; /* The etag was right, so the value is not. */
+            return REGISTRATION_GONE; /* The etag matched, so the value must differ. */
         number = try_confirm(r, &etag, removes);
         if (!number)
             r->etag = etag;
@@ -181,7 +183,7 @@ static int confirm(struct registration *r, bool removes)
     return EAGAIN;
 }
 
-/* The check comes first, so that another program's file is not kept alive. */
+/* Restarts the TTL. Confirms first that the file is ours, so that another program's file is not kept alive. */
 int registration_renew(struct registration *r)
 {
     int number = confirm(r, false);

@@ -1,8 +1,8 @@
-/* A registration is a file with a TTL, which a supervisor renews while its service runs. Only the TTL works when all
- * processes of the supervisor die together, or the machine does.
+/* A registration is a file with a TTL, which a supervisor renews while its service runs. If all processes of the
+ * supervisor die together, or the machine does, only the TTL can remove the file.
  *
- * A file is *ours* if it has our value, and our random token in REGISTRATION_XATTR. Each transaction that relies on
- * this has the etag that was read before the token as its condition, so a successor's file is never removed.
+ * A file is *ours* if it contains our value, and has our random token in REGISTRATION_XATTR. Each transaction that
+ * relies on this is conditional on the etag, which is read before the token, so a successor's file is never removed.
  *
  * The functions return 0 or an errno, and have no time limit of their own. */
 #ifndef RGKV_FUSE_GUARD_REGISTRATION_H

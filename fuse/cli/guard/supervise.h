@@ -26,7 +26,8 @@ struct supervised_end {
     int signal; /* The command died of this signal, which the caller got, too. 0: it did not. */
 };
 
-/* Takes the source's locked file, which stays locked until the caller exits. Its signals stay blocked, too. */
+/* Runs the job under its lease until it ends. Takes over the source's locked file, which stays locked until the caller
+ * exits. The caller's signals stay blocked until then, too. */
 struct supervised_end supervise(const struct supervised *job);
 int supervise_exit(struct supervised_end end); /* Dies of the signal, or else returns the status. */
 

@@ -128,8 +128,8 @@ enum rgkv_err tokens_list(struct cluster *c, const struct key_text *key, struct 
     return err;
 }
 
-/* Reads lines until they hold a complete token, which its checksum shows, because the writer may keep the input open.
- * A terminal gets only one line. */
+/* Reads a token from the standard input. Stops as soon as the checksum shows that the token is complete, because the
+ * writer may keep the input open. Reads only one line from a terminal. */
 static enum rgkv_err read_token(struct token *ret_t, struct buf *why)
 {
     uint8_t text[KEY_TEXT_BYTES_MAX];

@@ -413,7 +413,8 @@ static void ambiguity_known(struct call *call, const struct client_effect *e)
                "from the cluster's root, without the first slash");
 }
 
-/* With a mount at /data, the path /data/web could also mean data/web of the cluster, as the list of keys writes it. */
+/* Refuses the invite if the cluster contains a directory with the mount point's path. With a mount at /data, the path
+ * /data/web could then also mean the cluster's data/web, because the list of keys writes it that way. */
 static void check_ambiguity(struct keys_call *c)
 {
     const char *mountpoint = c->call.m->options->mountpoint;

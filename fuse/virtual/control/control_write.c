@@ -265,7 +265,8 @@ static enum rgkv_err split(enum control_kind kind, struct bytes text, struct buf
     return err;
 }
 
-/* True if a writer's full buffer has probably cut the last line, so that `remove web1` would read `remove web`. */
+/* True if the writer's buffering has probably truncated the last line, which could turn `remove web1` into
+ * `remove web`. */
 static bool is_cut(size_t written, struct bytes text)
 {
     return text.len && written % BLOCK_BYTES == 0 && memchr(text.data, '\n', text.len) &&
@@ -301,8 +302,8 @@ struct pending_write {
 
 static struct pending_write *pending_of(struct control_write *w) { return CONTAINER_OF(w, pending_write, write); }
 
-/* The path in `error` names the command by its number if the write has several. A signal does not end a later command,
- * because the program would answer EINTR by repeating the earlier ones. */
+/* If the write has several commands, the path in `error` includes the command's number. A signal handler interrupts
+ * only the first command, because after EINTR the program would repeat the commands that have already run. */
 void *control_write_begin(struct control_write *w, size_t bytes)
 {
     struct pending_write *p = pending_of(w);
@@ -328,7 +329,7 @@ void control_write_release(struct control_write *w)
     mem_free(pending_of(w));
 }
 
-/* The caller holds `p`, since the command may end at once. */
+/* Runs the next command. The caller must hold a reference to `p`, because the command may finish immediately. */
 static void run_next(struct pending_write *p)
 {
     struct bytes command = p->rest;

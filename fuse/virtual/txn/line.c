@@ -108,7 +108,8 @@ static void join_names(struct bytes path, struct buf *out)
     }
 }
 
-/* `path` is the end of `typed`, and leads from the mount's root. */
+/* Converts `path` into a key in `out`, and refuses an invalid one. `path` is relative to the mount's root, and is the
+ * end of `typed`, which error messages quote. */
 static void take_key(struct cursor *c, struct bytes typed, struct bytes path, const char *snapdir, struct buf *out)
 {
     join_names(path, out);

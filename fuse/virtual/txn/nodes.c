@@ -162,8 +162,8 @@ static void confirmation_replied(struct call *call, const struct client_effect *
         find_next(call);
 }
 
-/* Asks the store whether the known path of `n` is its only one. False: it cannot be asked. The file may be in a group
- * that the transaction does not need, so the wait is short. */
+/* Sends a STAT to confirm that the known path of `n` is its only path. False: the request cannot be sent. The timeout
+ * is short, because the file may be in a group that the transaction does not need. */
 static bool ask_confirmation(struct call *call, const struct inode *n)
 {
     const struct client *engine = net_client_engine(call->m->client);
@@ -183,8 +183,8 @@ static bool ask_confirmation(struct call *call, const struct inode *n)
     return can_ask;
 }
 
-/* Confirms the paths of the remaining busy files. A file whose creation is still buffered moves only with its
- * directory. */
+/* Confirms the paths of the remaining busy files. A file whose creation is still buffered can move only with its
+ * directory, so the directory is confirmed instead. */
 static void confirm_next(struct call *call)
 {
     struct txn_nodes *nodes = nodes_of(call);

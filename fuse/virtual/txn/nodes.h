@@ -1,10 +1,11 @@
 /* Finds this mount's nodes for the paths of a transaction. The kernel looks up no path for it, so the names that the
  * mount knows may be out of date: another mount may have renamed or linked an open file.
  *
- * That matters only for a *busy* file, which has buffered writes or a lock. The mount therefore confirms that each busy
- * file has exactly the path that it knows, mostly from its cache, and then uses the known names. Otherwise, or if there
- * are fewer paths than busy files, it looks up each path. If the transaction removes any other open file under an
- * unknown name, the file is kept as if another mount had removed it (shared/open/held.h). */
+ * That matters only for a *busy* file, which has buffered writes or a lock. The mount therefore confirms, usually from
+ * its cache, that the known path of each busy file is still its only path, and then uses the known names. If that
+ * fails, or if the transaction has fewer paths than there are busy files, the mount looks up each path. If the
+ * transaction removes any other open file under an unknown name, the file is kept as if another mount had removed it
+ * (shared/open/held.h). */
 #ifndef RGKV_FUSE_TXN_NODES_H
 #define RGKV_FUSE_TXN_NODES_H
 

@@ -7,7 +7,7 @@
 
 /* The key of a line's path. It may borrow from `room`. */
 struct bytes txn_key_in(struct bytes top, struct bytes path, struct buf *room);
-/* Appends the lines with such keys. NAME_TOO_LONG with its line. */
+/* Appends the lines, with each path turned into a key by txn_key_in(). NAME_TOO_LONG comes with its line number. */
 MUST_USE struct txn_result txn_put_lines(struct bytes lines, struct bytes top, struct buf *out);
 /* Appends the data. NAME_TOO_LONG with its line, TOO_LARGE, STALE. */
 MUST_USE struct txn_result txn_request_data(const struct mount *m, struct bytes lines, const struct identity *caller,

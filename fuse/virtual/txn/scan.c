@@ -65,7 +65,7 @@ static void send_scan(struct call *call)
     buf_release(&data);
 }
 
-/* Collects the paths below the order's that another mount covers. */
+/* Collects the paths below the scanned directory that are hidden from the caller, because another mount covers them. */
 static void collect_hidden(struct scan_call *c, const struct mount_view *view)
 {
     const struct bytes top = c->order.path;

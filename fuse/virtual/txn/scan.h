@@ -1,4 +1,5 @@
-/* The mount's side of scan_order.h. A scan obeys the reader's modes and mount table, as a transaction does. */
+/* Runs the scans that commands request (scan_order.h). Like a transaction, a scan is subject to the reading process's
+ * permissions and mount table. */
 #ifndef RGKV_FUSE_TXN_SCAN_H
 #define RGKV_FUSE_TXN_SCAN_H
 

@@ -1,13 +1,13 @@
-/* How a command has a mount read a whole tree for it (kv/scan/protocol.h).
+/* The protocol by which a command scans a whole tree through a mount (kv/scan/protocol.h).
  *
- * The command opens `.ctrl/txn` for reading, and passes an *order* with ioctl(2), since a read-only mount takes no
- * write. Each read(2) then sends that request for the reading process, and returns the whole reply.
+ * The command opens `.ctrl/txn` for reading, and passes an *order* with ioctl(2), since a read-only mount refuses
+ * writes. Each read(2) then sends that request on behalf of the reading process, and returns the whole reply.
  *
  *     order   u8 KV_SCAN or KV_SNAPSHOT_LEASE, le32 shard, le16 length, path, le16 length, the request's data
  *     reply   le32 errno, then the data of the cluster's reply, or a sentence if the errno is not 0
  *
- * The path leads from the mount's root. The shard counts only if the request has no key. The mount replaces the caller
- * and the hidden paths of a scan. This is no interface for other programs. */
+ * The path is relative to the mount's root. The shard is used only if the request has no key. The mount overwrites the
+ * caller and the hidden paths of a scan. This interface is private to rgkvfs. */
 #ifndef RGKV_FUSE_TXN_SCAN_ORDER_H
 #define RGKV_FUSE_TXN_SCAN_ORDER_H
 

@@ -1,25 +1,25 @@
 /* Prefetches the values of small files for programs that read many of them. A *batch* is a range of names in one
- * directory. It rides on a request that goes to the leader anyway, and comes back as facts, so the rules of read leases
- * apply to it unchanged. This file only decides how much to ask for.
+ * directory. It is piggybacked on a request that goes to the leader anyway, and comes back as facts, so the rules of
+ * read leases apply to it unchanged. This file only decides how much to prefetch.
  *
- * Each name in a batch is paid for by work that programs have caused, which bounds the waste:
+ * Each name in a batch is charged to one of two budgets. Only programs' reads fill them, which bounds the waste:
  *
  *     credit       grows when a program reads a prefetched value, or misses several names in ascending order. It is
  *                  valid in all directories and also for listings, so a walk over a tree needs one request for each
  *                  directory.
- *     allowance    comes with the listing of a directory, and is usable once programs have missed a hundredth of its
+ *     allowance    comes with the listing of a directory, and is usable once programs have missed at least 1% of its
  *                  names. It serves any order: `grep -r` reads a large directory by inode number, and a shell sorts by
  *                  its locale. */
 #include "client/cache/cache_internal.h"
 
 #define CREDIT_PER_HIT 8u
 #define CREDIT_MAX (4 * READ_BATCH_FILES_MAX)
-#define CREDIT_US 2000000u                          /* Credit expires when it has not grown for so long. */
-#define RUN_LENGTH 8u                               /* So many ascending misses earn as much as one hit. */
-#define NAMES_PER_MISS 100u                         /* The allowance needs one miss for so many names, */
-#define MISSES_MIN 2u                               /* and at least so many. */
+#define CREDIT_US 2000000u                          /* Credit expires after this time without growth. */
+#define RUN_LENGTH 8u                               /* This many ascending misses earn as much as one hit. */
+#define NAMES_PER_MISS 100u                         /* The allowance requires one miss per this many names, */
+#define MISSES_MIN 2u                               /* and at least this many misses. */
 #define ALLOWANCE_PER_NAME 2u                       /* Batches overlap if the order is random. */
-#define NEEDLESS_NAMES_MAX 64u                      /* A batch ends before so many names in a row that need nothing. */
+#define NEEDLESS_NAMES_MAX 64u                      /* A batch stops at this many consecutive unneeded names. */
 #define FILE_BYTES_MAX (VALUE_INLINE_BYTES + 1024u) /* The memory of a small file, with its name and attributes. */
 #define CACHE_SHARE 4u                              /* A batch takes at most a quarter of the cache. */
 
@@ -71,7 +71,7 @@ static uint64_t batch_limit(const struct cache *k, uint64_t funds)
 
 /* ---- the range of a batch ---- */
 
-struct reach { /* From a name in one direction. */
+struct reach { /* How far a batch extends from a name in one direction. */
     uint64_t n_names;
     struct bytes last; /* The farthest of these names, or the first name itself. */
 };
@@ -156,7 +156,7 @@ void cache_add_batch(struct cache *k, struct cache_ticket *t, uint64_t now_us, s
 
 /* ---- the reply ---- */
 
-/* A listing reads its names anyway, so it pays only for the values that it brings. */
+/* A listing is charged only for the values that it returns, because it reads its names anyway. */
 void batches_take_value(struct cache *k, const struct kv_request *q, struct cache_entry *e, struct bytes value)
 {
     spend(&k->batches, q->op == KV_LIST);

@@ -40,7 +40,7 @@ const struct kv_attr *cache_attr_for_read(const struct cache *k, const struct kv
 struct cache_ticket { /* All 0: the cache has no part in the request. */
     uint64_t began;   /* A logical time. */
     bool reads;
-    bool was_sent;      /* A copy has had its chance of a batch. */
+    bool was_sent;      /* A copy of the request was already considered for a batch. */
     uint64_t batch_dir; /* The directory of a KV_GET's batch, or 0. */
     struct lease_request lease;
     const struct kv_request *change;  /* The request, if it suspends leases. */
@@ -50,8 +50,9 @@ struct cache_ticket { /* All 0: the cache has no part in the request. */
 void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticket *ret_t);
 /* Appends kv_request.lease for a copy that goes to that group, or nothing. */
 void cache_put_lease(struct cache *k, const struct cache_ticket *t, uint64_t gid, uint64_t now_us, struct buf *out);
-/* Adds a batch to `copy`, which has a lease, if programs seem to read many small files. Only the first such copy gets
- * one. `copy` borrows from the cache until the next call. */
+/* Adds a prefetch batch to `copy` if programs seem to be reading many small files. `copy` is the request as it will be
+ * sent, and must have a lease. Only the first such copy carries a batch. `copy` borrows from the cache until the next
+ * call. */
 void cache_add_batch(struct cache *k, struct cache_ticket *t, uint64_t now_us, struct kv_request *copy);
 /* `reply` is NULL if none came. `k` may be NULL if the ticket is all 0. */
 void cache_finish(struct cache *k, struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,

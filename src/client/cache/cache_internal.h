@@ -54,7 +54,7 @@ struct cached_dir {
     struct name_node *order; /* The names that are not absent. */
     bool complete;           /* A name that is not in `names` is absent. */
     struct buf listed_to;    /* The same holds up to this name. */
-    uint32_t n_misses;       /* Of the values of its small files. */
+    uint32_t n_misses;       /* Cache misses for the values of its small files. */
     uint32_t allowance;      /* The names that batches may still cover without credit (batches.c). */
 };
 
@@ -65,7 +65,7 @@ struct cache_entry {
     struct cache_stream *stream; /* NULL: it is not leased. */
     uint64_t generation;
     uint32_t shard;
-    bool is_prefetched;  /* A batch has brought its value, and no program has read it since. */
+    bool is_prefetched;  /* Its value was prefetched, and no program has read it yet. */
     struct kv_attr attr; /* Type 0: not known. */
     struct cached_dir dir;
     struct cached_xattr *xattrs;
@@ -88,7 +88,7 @@ struct losses { /* For client_take_lease_losses. */
 
 struct batches {
     uint64_t credit, earned_us; /* The names that batches may cover, and when the credit last grew. */
-    uint64_t dir_in_flight;     /* Of the newest batch of a KV_GET, until its reply. */
+    uint64_t dir_in_flight;     /* The directory of the newest KV_GET batch, until its reply arrives. */
     uint64_t run_dir;           /* The last misses were of ascending names in this directory. */
     unsigned run_length;
     struct buf run_name; /* Of the last miss. */

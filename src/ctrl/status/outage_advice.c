@@ -42,8 +42,8 @@ void lost_list_add(struct buf *lost, const char *addr)
     buf_printf(lost, "%s%s", lost->len ? "," : "", addr);
 }
 
-/* Names the stale copy in the problem's detail. It is no remedy, because it does not end the outage, and because a
- * script that runs the remedies must not mount one. */
+/* Mentions the stale copy in the problem's detail. It is not listed as a remedy, because it does not end the outage,
+ * and because a script that runs the remedies must not mount a stale copy. */
 static void mention_stale_copy(struct problem *p)
 {
     buf_printf(&p->detail,

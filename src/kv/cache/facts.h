@@ -10,8 +10,8 @@
  * A KV_PATH_LOOKUP has the facts of the name `list_after`, and no page. A read that meets a name which an open rename
  * to another shard has locked has no facts.
  *
- * With `batch_files`, the first children of a KV_LIST also have a FACT_VALUE, if their meta row holds the whole value.
- * A KV_GET then adds such facts for the names after `list_after` in its key's directory, but no page. */
+ * With `batch_files`, a KV_LIST adds a FACT_VALUE for up to that many children whose meta row holds the whole value.
+ * A KV_GET with `batch_files` adds such facts for the names after `list_after` in its key's directory, but no page. */
 struct bytes kv_read_facts(const struct kv *k);
 
 void kv_report_changes(struct kv *k, bool on); /* It is off at first, and then costs nothing. */

@@ -15,8 +15,8 @@ struct recorder {
     struct buf change; /* All of them, after the command. */
 
     bool notes_children; /* A listing is running whose children become facts. */
-    struct buf children; /* Of each a FACT_NAME without its key, a FACT_ATTR, and perhaps a FACT_VALUE. */
-    uint64_t values_left, value_bytes_left; /* For these children. */
+    struct buf children; /* For each child: a FACT_NAME without its key, a FACT_ATTR, and perhaps a FACT_VALUE. */
+    uint64_t values_left, value_bytes_left; /* The remaining budget for their FACT_VALUEs. */
     struct buf read;
 };
 
@@ -30,7 +30,8 @@ void recorder_gone(struct recorder *r, uint64_t ino);
 void recorder_name(struct recorder *r, uint64_t dir, struct bytes name, uint64_t ino); /* `dir` is 0 for the root. */
 void recorder_end_command(struct recorder *r, const struct kv_request *q); /* The facts are for the sender of `q`. */
 
-/* While `notes_children`. `value` is the child's whole value, or empty if the listing does not have it. */
+/* Records the facts of a listed child. Call it only while `notes_children` is set. `value` is the child's whole value,
+ * or empty if the listing does not have it. */
 void recorder_child(struct recorder *r, struct bytes name, const struct kv_attr *attr, struct bytes value);
 
 /* These append one fact. */

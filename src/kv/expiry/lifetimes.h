@@ -52,7 +52,8 @@ bool op_is_about_lifetime(const struct op *o); /* For an operation on an extende
 /* For KV_XATTR_SET and KV_XATTR_REMOVE of the file `m`. The check changes nothing. Its errors: INVALID, a bad value;
  * IS_DIR; NOT_PERMITTED, a symlink, or the top of `within`; FULL; EXISTS and NO_DATA, as for other attributes. */
 enum rgkv_err lifetime_xattr_check(const struct op *o, const struct meta *m);
-/* Follows op_find_file and that check. False: the request is a renewal, so the file itself has not changed. */
+/* Applies the request, after op_find_file() and lifetime_xattr_check(). Returns false for a renewal, which does not
+ * change the file itself. */
 bool lifetime_xattr_execute(struct op *o, struct meta *m);
 enum rgkv_err lifetime_xattr_read(const struct op *o, const struct meta *m, struct buf *out);
 

@@ -341,7 +341,7 @@ static struct table_rocks *closed_table_new(const char *dir, struct table_rocks_
     return t;
 }
 
-/* Takes `t`. */
+/* Opens the database of `t` read-only. Takes ownership of `t`. */
 static enum rgkv_err open_read_only(struct table_rocks *t, struct table **ret_t, struct buf *why)
 {
     t->is_read_only = true;

@@ -38,7 +38,7 @@ struct wal_findings {
 MUST_USE enum rgkv_err wal_inspect(struct vfs *v, const char *dir, const struct wal_identity *id,
                                    const struct wal_options *options, struct wal_walk *walk, struct wal_findings *ret_f,
                                    struct buf *why);
-/* Gives what wal_open() would recover, but changes no file. NOT_FOUND: there is no log. Defined in open.c. */
+/* Returns what wal_open() would recover, but changes no file. NOT_FOUND: there is no log. Defined in open.c. */
 MUST_USE enum rgkv_err wal_view(struct vfs *v, const char *dir, const struct wal_identity *id,
                                 const struct wal_options *options, struct wal_recovered *ret_recovered,
                                 struct buf *why);
