@@ -27,7 +27,7 @@ static void check_tree(const struct import_plan *p)
         const struct plan_key *dir = plan_find(p, key_parent(plan_path(k)));
         ASSERT(kv_key_check(plan_path(k)) == RGKV_OK && plan_path(k).data[0] != '/');
         ASSERT(plan_find(p, plan_path(k)) == k && dir && dir < k && dir->type == KV_DIR);
-        ASSERT(k->mode == PLAN_NO_MODE || k->mode <= 0777);
+        ASSERT(k->mode == PLAN_NO_MODE || k->mode <= RECORD_MODE_BITS);
         ASSERT(k->type != KV_DIR || !plan_value(k).len);
     }
 }
@@ -59,6 +59,7 @@ static void check_round_trip(struct bytes key, struct bytes value)
         return;
     record_print(&printer, key,
                  &(struct scan_entry){.attr = {.type = KV_FILE, .mode = 0600, .size = value.len}, .data = value});
+    record_print_revision(&printer, BYTES_EMPTY, 1);
     ASSERT(read_plan(buf_bytes(&printer.out), &plan));
     const struct plan_key *k = plan_find(&plan, key);
     ASSERT(k && k->type == KV_FILE && k->mode == 0600 && bytes_eq(plan_value(k), value));
