@@ -211,12 +211,14 @@ void keys_put_value(struct buf *text, struct bytes key, struct bytes value)
     buf_put_u8(text, '\n');
 }
 
-int keys_commit(struct keys_call *c, struct buf *text)
+int keys_commit(struct keys_call *c, struct buf *texts, unsigned n)
 {
     struct buf *why = &c->store->why;
-    buf_printf(text, "commit\n");
-    const int number = c->store->transact(c->store, buf_bytes(text));
-    buf_clear(text);
+    for (unsigned i = 0; i < n; i++)
+        buf_printf(&texts[i], "commit\n");
+    const int number = c->store->transact(c->store, texts, n);
+    for (unsigned i = 0; i < n; i++)
+        buf_clear(&texts[i]);
     struct bytes sentence = buf_bytes(why);
     c->failed_line = 0;
     if (number && bytes_starts(sentence, bytes_str("line ")) && memchr(sentence.data, ':', sentence.len)) {
@@ -239,7 +241,7 @@ int keys_find_existing(struct keys_call *c, struct bytes key, size_t *ret_len)
     int number = 0;
     for (; key.len; key = key_parent(key)) {
         keys_put_line(&text, "if", key, "exists");
-        if ((number = keys_commit(c, &text)) != ECANCELED)
+        if ((number = keys_commit(c, &text, 1)) != ECANCELED)
             break;
     }
     buf_release(&text);

@@ -56,9 +56,9 @@ void keys_put_line_with(struct buf *text, const char *command, struct bytes key,
 unsigned keys_put_parents(struct buf *text, struct bytes key, size_t existing_len);
 /* Appends the line `put`, and the value. */
 void keys_put_value(struct buf *text, struct bytes key, struct bytes value);
-/* Appends `commit`, runs the transaction, and empties `text`. On an error, the line number moves from the message to
- * c->failed_line. */
-MUST_USE int keys_commit(struct keys_call *c, struct buf *text);
+/* Appends `commit` to each text, runs the transactions as store.h says, and empties the texts. On an error, the line
+ * number moves from the message to c->failed_line. */
+MUST_USE int keys_commit(struct keys_call *c, struct buf *texts, unsigned n);
 /* Returns the key of `path` below the call's key. It may borrow from `room`. */
 struct bytes keys_key_below(const struct keys_call *c, struct bytes path, struct buf *room);
 /* Finds the length of the longest prefix of `key` that names an existing directory or file. The length may be 0. */

@@ -12,7 +12,7 @@ struct removal {
     struct buf dirs;         /* The keys of all directories, from the top down, each preceded by a NUL. */
     size_t earlier_dirs_len; /* The part of `dirs` that earlier pages have added. */
     unsigned batch_max;      /* The maximum number of lines in the next transaction. */
-    struct buf room, text;
+    struct buf room, texts[STORE_TXNS_MAX];
 };
 
 static int collect(struct tree_reader *r, const struct scan_entry *e)
@@ -41,12 +41,14 @@ static int remove_files(struct tree_reader *r, bool is_last)
     struct removal *d = CONTAINER_OF(r, removal, reader);
     int number = 0;
     for (struct bytes keys = buf_bytes(&d->files); !number && keys.len;) {
-        unsigned count = 0;
-        for (; count < d->batch_max && keys.len; count++)
-            keys_put_line(&d->text, "rm", bytes_take_field(&keys, '\0'), "");
-        number = keys_commit(d->call, &d->text);
-        d->batch_max = number ? MAX(count / 2, 1) : MIN(2 * d->batch_max, TXN_LINES_MAX);
-        r->repeats_page = number == ENOENT || (number == EINVAL && count > 1);
+        const unsigned lines_max = d->batch_max;
+        unsigned n = 0; /* After a failure there is only one, so that the next failure costs little. */
+        for (; n < (lines_max == TXN_LINES_MAX ? STORE_TXNS_MAX : 1) && keys.len; n++)
+            for (unsigned i = 0; i < lines_max && keys.len; i++)
+                keys_put_line(&d->texts[n], "rm", bytes_take_field(&keys, '\0'), "");
+        number = keys_commit(d->call, d->texts, n);
+        d->batch_max = number ? MAX(lines_max / 2, 1) : MIN(2 * lines_max, TXN_LINES_MAX);
+        r->repeats_page = number == ENOENT || (number == EINVAL && lines_max > 1);
     }
     buf_clear(&d->files);
     if (r->repeats_page)
@@ -85,7 +87,8 @@ static int remove_tree(struct keys_call *c)
     buf_release(&d.files);
     buf_release(&d.dirs);
     buf_release(&d.room);
-    buf_release(&d.text);
+    for (unsigned i = 0; i < STORE_TXNS_MAX; i++)
+        buf_release(&d.texts[i]);
     return number;
 }
 
@@ -95,7 +98,7 @@ static int remove_key(struct keys_call *c)
     if (c->options[KEYS_IF])
         keys_put_line_with(&text, "if", c->key, "etag", c->options[KEYS_IF]);
     keys_put_line(&text, "rm", c->key, "");
-    const int number = c->names_dir ? EISDIR : keys_commit(c, &text);
+    const int number = c->names_dir ? EISDIR : keys_commit(c, &text, 1);
     buf_release(&text);
     return number == EISDIR ? STORE_FAIL(c->store, EISDIR, "it names a directory, which only --prefix removes")
                             : number;

@@ -31,10 +31,13 @@ struct import {
     struct import_plan plan;
     mode_t umask; /* The user's. */
     struct buf room;
+    /* The transactions that run together, under one umask. */
     struct {
-        struct buf text;
+        struct buf texts[STORE_TXNS_MAX];
+        unsigned last; /* The index of the one that is being filled. The next members describe it. */
         unsigned n_lines, n_keys;
-        uint64_t inos[TXN_LINES_MAX]; /* Of the files that these keys replace. */
+        uint64_t inos[TXN_LINES_MAX]; /* Of the files that its keys replace. */
+        bool has_dirs;                /* Later keys may need them, so it must end before the next one begins. */
         mode_t umask;
     } batch;
 };
@@ -141,8 +144,8 @@ static int check(struct import *x)
 
 static mode_t umask_for(const struct import *x, const struct plan_key *k) { return x->umask | (~mode_of(k) & 0777); }
 
-/* True if the batch already changes the key's file, under the name of another hard link. */
-static bool is_in_batch(const struct import *x, const struct plan_key *k)
+/* True if the last transaction already changes the key's file, under the name of another hard link. */
+static bool is_in_transaction(const struct import *x, const struct plan_key *k)
 {
     for (unsigned i = 0; k->old.ino && i < x->batch.n_keys; i++)
         if (x->batch.inos[i] == k->old.ino)
@@ -153,7 +156,7 @@ static bool is_in_batch(const struct import *x, const struct plan_key *k)
 static void put_lines(struct import *x, const struct plan_key *k)
 {
     const struct bytes key = key_of(x, k);
-    struct buf *text = &x->batch.text;
+    struct buf *text = &x->batch.texts[x->batch.last];
     const bool must_be_absent = k->type == KV_FILE && !x->call->options[KEYS_OVERWRITE];
     char ttl[64];
     if (must_be_absent)
@@ -170,21 +173,29 @@ static void put_lines(struct import *x, const struct plan_key *k)
 
 static int commit_batch(struct import *x)
 {
-    if (!x->batch.n_lines)
-        return 0;
-    x->batch.n_lines = x->batch.n_keys = 0;
+    const unsigned n = x->batch.last + (x->batch.n_lines > 0);
+    x->batch.last = x->batch.n_lines = x->batch.n_keys = 0;
+    x->batch.has_dirs = false;
     umask(x->batch.umask);
-    const int number = keys_commit(x->call, &x->batch.text);
+    const int number = n ? keys_commit(x->call, x->batch.texts, n) : 0;
     umask(x->umask);
     return number;
 }
 
 static int add_to_batch(struct import *x, const struct plan_key *k)
 {
-    const bool fits = x->batch.n_lines + LINES_OF_KEY_MAX <= TXN_LINES_MAX && x->batch.umask == umask_for(x, k) &&
-                      x->batch.text.len + OVERHEAD_BYTES_MAX + plan_value(k).len <= TXN_PAYLOAD_BYTES_MAX;
-    const int number = fits && !is_in_batch(x, k) ? 0 : commit_batch(x);
+    const size_t bytes = x->batch.texts[x->batch.last].len + OVERHEAD_BYTES_MAX + plan_value(k).len;
+    const bool fits = x->batch.n_lines + LINES_OF_KEY_MAX <= TXN_LINES_MAX && bytes <= TXN_PAYLOAD_BYTES_MAX &&
+                      !is_in_transaction(x, k);
+    int number = 0;
+    if (x->batch.umask != umask_for(x, k) || (!fits && (x->batch.has_dirs || x->batch.last + 1 == STORE_TXNS_MAX))) {
+        number = commit_batch(x);
+    } else if (!fits) {
+        x->batch.last++;
+        x->batch.n_lines = x->batch.n_keys = 0;
+    }
     x->batch.inos[x->batch.n_keys++] = k->old.ino;
+    x->batch.has_dirs |= k->type == KV_DIR;
     x->batch.umask = umask_for(x, k);
     put_lines(x, k);
     return number;
@@ -278,7 +289,8 @@ static int make_parents(struct import *x)
     size_t existing_len = key.len;
     const int number = x->plan.keys[0].old.ino ? 0 : keys_find_existing(x->call, key_parent(key), &existing_len);
     x->batch.umask = x->umask;
-    x->batch.n_lines = keys_put_parents(&x->batch.text, key, existing_len);
+    x->batch.n_lines = keys_put_parents(x->batch.texts, key, existing_len);
+    x->batch.has_dirs = true;
     return number;
 }
 
@@ -319,7 +331,8 @@ static int import(struct keys_call *c)
     const int number = check(&x) ?: store_keys(&x);
     plan_release(&x.plan);
     buf_release(&x.room);
-    buf_release(&x.batch.text);
+    for (unsigned i = 0; i < STORE_TXNS_MAX; i++)
+        buf_release(&x.batch.texts[i]);
     return number;
 }
 

@@ -23,7 +23,7 @@ static int attempt(struct keys_call *c, size_t existing_len, bool tests_it, stru
     keys_put_value(&text, c->key, value);
     if (c->options[KEYS_TTL])
         keys_put_line_with(&text, "setfattr", c->key, LIFETIME_TTL_XATTR, c->options[KEYS_TTL]);
-    const int number = keys_commit(c, &text);
+    const int number = keys_commit(c, &text, 1);
     buf_release(&text);
     return number;
 }

@@ -11,9 +11,12 @@
 #include "fuse/virtual/txn/line.h"
 #include "fuse/virtual/txn/scan_order.h"
 
+#define STORE_TXNS_MAX 8u
+
 struct store {
-    /* Runs one transaction, whose text ends with `commit`. New files get the process's umask. */
-    int (*transact)(struct store *s, struct bytes text);
+    /* Runs up to STORE_TXNS_MAX transactions, each of whose texts ends with `commit`. They may run in any order, or at
+     * once, so that they share their syncs. If one fails, others may have committed. New files get the process's umask. */
+    int (*transact)(struct store *s, const struct buf *texts, unsigned n);
     /* Sends a KV_SCAN, with the caller's identity added, or a KV_SNAPSHOT_LEASE. The reply is valid until the next
      * request. */
     int (*ask)(struct store *s, const struct scan_order *order, struct bytes *ret_reply);

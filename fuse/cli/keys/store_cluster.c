@@ -45,7 +45,7 @@ static int send_request(struct cluster_store *c, struct kv_request q, const stru
     return number_of(c, err);
 }
 
-static int transact(struct store *s, struct bytes input)
+static int transact_one(struct store *s, struct bytes input)
 {
     struct cluster_store *c = cluster_of_store(s);
     struct txn_text text = {0};
@@ -59,6 +59,14 @@ static int transact(struct store *s, struct bytes input)
         number = send_request(c, (struct kv_request){.op = KV_TXN, .data = buf_bytes(&data)}, &text);
     txn_text_release(&text);
     buf_release(&data);
+    return number;
+}
+
+static int transact(struct store *s, const struct buf *texts, unsigned n)
+{
+    int number = 0;
+    for (unsigned i = 0; i < n && !number; i++)
+        number = transact_one(s, buf_bytes(&texts[i]));
     return number;
 }
 

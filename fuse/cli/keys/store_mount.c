@@ -1,6 +1,7 @@
 /* The store backend that uses a mount. Each call has the time limit of patience.h. */
 #include <fcntl.h>
 #include <linux/openat2.h>
+#include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -14,12 +15,22 @@
 /* The kernel passes a read of up to this size to the mount as one request, however its buffer is aligned. */
 #define REPLY_BYTES_MAX (252u << 10)
 
+/* An open `.ctrl/txn`, which runs one transaction at a time. */
+struct lane {
+    int fd;
+    struct bytes text;
+    int number; /* The result. */
+    pthread_t thread;
+    bool has_thread;
+};
+
 struct mount_store {
     struct store store;
     struct mount_entry mount;
     struct field snapdir;
-    int root_fd, txn_fd, scan_fd; /* -1 until they are needed. */
-    mode_t txn_umask;             /* The mount applies the umask that the process had when it opened `txn_fd`. */
+    struct lane lanes[STORE_TXNS_MAX];
+    int root_fd, scan_fd; /* All descriptors are -1 until they are needed. */
+    mode_t lanes_umask;   /* The mount applies the umask that the process had when it opened a lane. */
     bool owns_volume;
     uint8_t reply[REPLY_BYTES_MAX];
 };
@@ -49,14 +60,45 @@ static void close_fd(int *fd)
 
 /* ---- transactions ---- */
 
-/* Reads the error message of a failed write from the line "ERRNO SENTENCE". Closes the file, because it refuses all
- * later writes. */
-static int take_refusal(struct mount_store *m, int number)
+static void close_lanes(struct mount_store *m)
 {
-    const ssize_t n = pread(m->txn_fd, m->reply, sizeof m->reply, 0);
+    for (unsigned i = 0; i < STORE_TXNS_MAX; i++)
+        close_fd(&m->lanes[i].fd);
+}
+
+static int open_lanes(struct mount_store *m, unsigned n)
+{
+    const mode_t mask = umask(0);
+    umask(mask);
+    if (mask != m->lanes_umask)
+        close_lanes(m);
+    m->lanes_umask = mask;
+    for (struct lane *l = m->lanes; l < m->lanes + n; l++)
+        if (l->fd < 0 && (l->fd = reply_open(m->mount.path, "txn", O_RDWR)) < 0)
+            return errno == EROFS ? STORE_FAIL(&m->store, EROFS, "the mount is read-only, or has the option ctrl=ro")
+                                  : fail_to_read(&m->store, errno);
+    return 0;
+}
+
+static void *run_lane(void *lane)
+{
+    struct lane *l = lane;
+    for (l->number = 0; l->text.len && !l->number;) {
+        const ssize_t n = write(l->fd, l->text.data, l->text.len);
+        l->number = n < 0 ? errno : 0;
+        l->text = bytes_from(l->text, (size_t)MAX(n, 0));
+    }
+    return NULL;
+}
+
+/* Reads the error message of a failed lane from the line "ERRNO SENTENCE". Closes the lanes, because a file that has
+ * failed refuses all later writes. */
+static int take_refusal(struct mount_store *m, const struct lane *l, int number)
+{
+    const ssize_t n = pread(l->fd, m->reply, sizeof m->reply, 0);
     struct bytes state = bytes_of(m->reply, (size_t)MAX(n, 0));
     bytes_take_field(&state, ' ');
-    close_fd(&m->txn_fd);
+    close_lanes(m);
     if (!state.len)
         return STORE_FAIL(&m->store, ENOTCONN, "the mount has ended; " PATIENCE_UNKNOWN);
     if (number == EROFS && m->owns_volume)
@@ -65,27 +107,32 @@ static int take_refusal(struct mount_store *m, int number)
     return number;
 }
 
-static int transact(struct store *s, struct bytes text)
+/* The first lane runs in the calling thread, which the time limit interrupts. If another lane still waits then, the
+ * limit ends the process, with an unknown outcome. That outcome also goes before any other error. */
+static int transact(struct store *s, const struct buf *texts, unsigned n)
 {
     struct mount_store *m = mount_of_store(s);
+    const struct lane *failed = NULL;
     struct patience p;
-    const mode_t mask = umask(0);
-    umask(mask);
-    if (mask != m->txn_umask)
-        close_fd(&m->txn_fd);
-    m->txn_umask = mask;
-    if (m->txn_fd < 0 && (m->txn_fd = reply_open(m->mount.path, "txn", O_RDWR)) < 0)
-        return errno == EROFS ? STORE_FAIL(s, EROFS, "the mount is read-only, or has the option ctrl=ro")
-                              : fail_to_read(s, errno);
-    while (text.len) {
-        patience_begin(&p, PATIENCE_CHANGES);
-        const ssize_t n = write(m->txn_fd, text.data, text.len);
-        const int number = patience_end(&p, n < 0 ? errno : 0);
-        if (number)
-            return take_refusal(m, number);
-        text = bytes_from(text, (size_t)n);
+    int number = open_lanes(m, n);
+    if (number)
+        return number;
+    patience_begin(&p, PATIENCE_CHANGES);
+    for (unsigned i = 0; i < n; i++) {
+        struct lane *l = &m->lanes[i];
+        l->text = buf_bytes(&texts[i]);
+        l->has_thread = i && !pthread_create(&l->thread, NULL, run_lane, l);
     }
-    return 0;
+    for (struct lane *l = m->lanes; l < m->lanes + n; l++) {
+        if (l->has_thread)
+            pthread_join(l->thread, NULL);
+        else
+            run_lane(l);
+        if (l->number && (!failed || l->number == ETIMEDOUT))
+            failed = l;
+    }
+    number = patience_end(&p, failed ? failed->number : 0);
+    return failed ? take_refusal(m, failed, number) : 0;
 }
 
 /* ---- scans ---- */
@@ -229,7 +276,7 @@ static void close_store(struct store *s)
 {
     struct mount_store *m = mount_of_store(s);
     close_fd(&m->root_fd);
-    close_fd(&m->txn_fd);
+    close_lanes(m);
     close_fd(&m->scan_fd);
     buf_release(&s->why);
     mem_free(m);
@@ -242,7 +289,9 @@ int store_open_mount(const char *path, bool follows, struct store **ret_s, struc
     struct patience p;
     char real[PATH_MAX];
     *s = (struct store){transact, ask, remove_dir, close_store, .names = {m->mount.path, m->snapdir.text}};
-    m->root_fd = m->txn_fd = m->scan_fd = -1;
+    m->root_fd = m->scan_fd = -1;
+    for (unsigned i = 0; i < STORE_TXNS_MAX; i++)
+        m->lanes[i].fd = -1;
     size_t len = follows ? strlen(path) : parent_len(path);
     patience_begin(&p, PATIENCE_READS);
     const int number = patience_end(&p, resolve_existing(path, &len, real));
