@@ -1,5 +1,6 @@
 #include "tls/base64.h"
 
+#include <limits.h>
 #include <openssl/evp.h>
 
 void base64_encode(struct bytes data, struct buf *out)
@@ -29,4 +30,27 @@ bool base64_decode(struct bytes text, struct buf *out)
     buf_release(&standard);
     buf_release(&again);
     return valid;
+}
+
+void base64_padded_encode(struct bytes data, struct buf *out)
+{
+    const size_t len = (data.len + 2) / 3 * 4;
+    EVP_EncodeBlock(buf_grow(out, len + 1), data.data, (int)data.len);
+    out->len--; /* The NUL. */
+}
+
+bool base64_padded_decode(struct bytes text, struct buf *out)
+{
+    size_t padding = 0;
+    while (padding < text.len && text.data[text.len - 1 - padding] == '=')
+        padding++;
+    if (!text.len)
+        return true;
+    /* OpenSSL would take padding in the middle for zeros, and skip spaces at the ends. */
+    if (text.len % 4 || text.len > INT_MAX || padding > 2 || memchr(text.data, '=', text.len - padding))
+        return false;
+    const int len = (int)(text.len / 4 * 3);
+    const bool is_valid = EVP_DecodeBlock(buf_grow(out, (size_t)len), text.data, (int)text.len) == len;
+    out->len -= padding;
+    return is_valid;
 }

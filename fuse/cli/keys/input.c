@@ -7,6 +7,7 @@
 #include "base/quote.h"
 #include "fuse/cli/keys/record.h"
 #include "kv/lifetime.h"
+#include "tls/base64.h"
 
 /* Integers are decoded as reals, because the ids in etcd's header overflow Jansson's integers. */
 #define JSON_FLAGS (JSON_DISABLE_EOF_CHECK | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES)
@@ -29,7 +30,7 @@ static bool take_base64(const json_t *object, const char *name, struct buf *out)
 {
     const json_t *member = json_object_get(object, name);
     return !member || json_is_null(member) ||
-           (json_is_string(member) && record_base64_decode(json_get_text(object, name), out));
+           (json_is_string(member) && base64_padded_decode(json_get_text(object, name), out));
 }
 
 /* Appends the member NAME, or the decoded NAME_base64. False: both or neither are present, or the member is invalid. */

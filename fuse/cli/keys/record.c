@@ -1,31 +1,7 @@
 #include "fuse/cli/keys/record.h"
 
-#include <openssl/evp.h>
-
 #include "base/json.h"
-
-void record_base64_encode(struct bytes data, struct buf *out)
-{
-    const size_t len = (data.len + 2) / 3 * 4;
-    EVP_EncodeBlock(buf_grow(out, len + 1), data.data, (int)data.len);
-    out->len--; /* The NUL. */
-}
-
-bool record_base64_decode(struct bytes text, struct buf *out)
-{
-    size_t padding = 0;
-    while (padding < text.len && text.data[text.len - 1 - padding] == '=')
-        padding++;
-    if (!text.len)
-        return true;
-    /* OpenSSL would take padding in the middle for zeros, and skip spaces at the ends. */
-    if (text.len % 4 || text.len > INT_MAX || padding > 2 || memchr(text.data, '=', text.len - padding))
-        return false;
-    const int len = (int)(text.len / 4 * 3);
-    const bool is_valid = EVP_DecodeBlock(buf_grow(out, (size_t)len), text.data, (int)text.len) == len;
-    out->len -= padding;
-    return is_valid;
-}
+#include "tls/base64.h"
 
 static void put(struct buf *out, const char *text) { buf_put(out, bytes_str(text)); }
 
@@ -58,7 +34,7 @@ static void put_member(struct buf *out, const char *name, struct bytes text)
     else if (is_plain)
         buf_put(out, text);
     else
-        record_base64_encode(text, out);
+        base64_padded_encode(text, out);
     put(out, string ? "" : "\"");
     json_decref(string);
 }
@@ -91,7 +67,7 @@ static void print_part(struct record_printer *p, struct bytes key, const struct 
         put(&p->out, ",\"value_base64\":\"");
     }
     const size_t kept = is_last ? 0 : p->value.len % 3, printed = p->value.len - kept;
-    record_base64_encode(bytes_first(buf_bytes(&p->value), printed), &p->out);
+    base64_padded_encode(bytes_first(buf_bytes(&p->value), printed), &p->out);
     memmove(p->value.data, p->value.data + printed, kept);
     p->value.len = kept;
     p->is_in_line = !is_last;

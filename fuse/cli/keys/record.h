@@ -26,8 +26,4 @@ void record_break_off(struct record_printer *p);
 void record_print_revision(struct record_printer *p, struct bytes directory, uint64_t revision);
 void record_printer_release(struct record_printer *p);
 
-/* Base64 with the standard alphabet and padding, as etcd and Consul use it. Both functions append to `out`. */
-void record_base64_encode(struct bytes data, struct buf *out);
-MUST_USE bool record_base64_decode(struct bytes text, struct buf *out);
-
 #endif

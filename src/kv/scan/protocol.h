@@ -1,7 +1,7 @@
 /* The requests that read a whole tree (FORMAT_KEYS; P162).
  *
  *     client                                   shard
- *       ── KV_SNAPSHOT_LEASE: take ─────────────▶  logged: the shard keeps its present rows for SNAPSHOT_LEASE_US
+ *       ── KV_SNAPSHOT_LEASE: take ─────────────▶  logged: the shard keeps its current rows for SNAPSHOT_LEASE_US
  *       ── KV_SCAN of that snapshot ────────────▶
  *       ◀─ a page of entries ────────────────────
  *       ── KV_SCAN, after the page's last entry ▶
@@ -9,7 +9,7 @@
  *
  * A KV_SCAN visits the file or directory `key` and all that is below it, depth first and in the byte order of the
  * names. The empty key stands for the names that `shard` has in the root. A scan follows no symbolic link. Each page is
- * of one moment, and with a snapshot all pages are of the same one. No node remembers a scan.
+ * consistent, and with a snapshot all pages show the same point in time. Nodes keep no state between pages.
  *
  * A *leased snapshot* is a snapshot of one shard (snapshot/fs_snapshot.h) that the controller does not know. It ends by
  * itself, so any reader may take one. Taking it also starts the shard's history for watches (watch/protocol.h). */
@@ -52,13 +52,13 @@ MUST_USE bool snapshot_lease_parse(struct bytes in, struct snapshot_lease *ret_l
  * that the scan cannot go on without showing what the caller may not read. */
 struct scan_request {
     struct txn_caller caller;
-    bool applies_acls;             /* Otherwise a file with an access control list counts by its safe mode. */
+    bool applies_acls;             /* Otherwise the safe mode (kv/rights.h) stands in for a file's ACL. */
     bool has_values;               /* The page has the contents of files, and the targets of symbolic links. */
-    uint64_t snapshot;             /* A leased snapshot, or 0 for the present. */
-    uint32_t names_max, bytes_max; /* Of the page. Numbers beyond the limits stand for the limits. */
-    struct bytes prefix;           /* Only names that begin with these bytes count in the directory `key`. */
+    uint64_t snapshot;             /* A leased snapshot, or 0 for the current state. */
+    uint32_t names_max, bytes_max; /* The limits of the page. Larger values are clamped to the maximum. */
+    struct bytes prefix;           /* Selects the names directly in `key` that begin with these bytes. */
     struct bytes hidden; /* The paths that are DENIED to the caller whatever their modes are, each with a NUL. */
-    /* A later page continues after the path `after`. If `offset` is not 0, it begins with that part of this file. */
+    /* A later page continues after the path `after`. If `offset` is not 0, it resumes that file's value at `offset`. */
     bool continues;
     struct bytes after;
     uint64_t offset;
@@ -79,7 +79,7 @@ struct scan_page scan_page_read(struct reader *r); /* Clears r->ok if it is malf
 struct scan_entry {
     /* DENIED: the caller may not read the file, or list and enter the directory. DAMAGED: bytes of the file are lost.
      * NAME_TOO_LONG: paths in the directory could exceed SCAN_PATH_BYTES_MAX, so it is not entered.
-     * NOT_FOUND: the entry is no file, and only says where the next page begins. */
+     * NOT_FOUND: the entry is a placeholder, which only marks where the next page begins. */
     enum rgkv_err err;
     struct bytes path;   /* Empty for the request's key itself. */
     struct kv_attr attr; /* Only type, mode, size, version and ino. */
@@ -88,7 +88,7 @@ struct scan_entry {
     uint64_t offset;     /* Of `data` in the value. A value that ends beyond the page continues in the next one. */
     struct bytes data;
 };
-#define SCAN_ENTRY_HEAD_BYTES 49u /* An encoded entry has these, its path and its data. */
+#define SCAN_ENTRY_HEAD_BYTES 49u /* The size of an encoded entry without its path and data. */
 void scan_entry_put(struct buf *out, const struct scan_entry *e);
 bool scan_entry_next(struct reader *r, struct scan_entry *ret_e); /* False: at the end, or r->ok is false. */
 /* Makes `s` the request for the page that follows this entry. It borrows the entry's path. */

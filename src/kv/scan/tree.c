@@ -1,4 +1,5 @@
-/* The present is read as a snapshot at the shard's revision, so both take the same path.
+/* Executes a KV_SCAN. The current state is read as a snapshot at the shard's revision, so scans with and without a
+ * leased snapshot share one code path.
  *
  * A page that continues a scan descends along `after` with the same checks as the first page, so a made-up position
  * reveals nothing. A page of a snapshot shows only what the caller could read then, or can read now. */
@@ -178,7 +179,8 @@ static void enter(struct walk *w, struct bytes name_prefix, struct bytes after)
     buf_release(&d.prefix);
 }
 
-/* Visits `w->at`. `after` is NULL, or the rest of the request's position, which is this file or below it. */
+/* Adds `w->at` and everything below it to the page. `after` is NULL, unless the scan resumes at or below this file; it
+ * is then the rest of the resume position. */
 static void visit(struct walk *w, const struct kv_attr *parent, struct bytes name_prefix, const struct bytes *after)
 {
     const enum rgkv_err err = check_access(w);
@@ -216,8 +218,8 @@ static void end_among_newer_names(struct walk *w, const struct directory *d)
     w->is_full = true;
 }
 
-/* Visits the files behind `name`. Returns true if it has stopped at a directory, which is then in `w->at` and `name`.
- * The listing ends there, so that a deep tree does not keep one open for each level. */
+/* Visits the files that sort after `name`. Returns true if it has stopped at a directory, which is then in `w->at` and
+ * `name`. The listing is closed there, so that a deep tree does not keep one listing open for each level. */
 static bool visit_files(struct walk *w, const struct directory *d, struct buf *name)
 {
     struct snapshot_names *names = snapshot_names_open(&w->view, buf_bytes(&d->prefix), buf_bytes(name));
@@ -244,7 +246,7 @@ static void visit_names(struct walk *w, const struct directory *d, struct bytes 
     buf_put(&name, bytes_take_field(&after, '/'));
     if (name.len) {
         visit_name(w, d, buf_bytes(&name), &after);
-    } else if (d->name_prefix.len) { /* A listing begins behind a name, so it would miss this one. */
+    } else if (d->name_prefix.len) { /* A listing starts after a name, so it would miss an exact match. */
         buf_put(&name, d->name_prefix);
         visit_name(w, d, d->name_prefix, NULL);
     }

@@ -1,4 +1,4 @@
-/* The shard's side of KV_SCAN (protocol.h). */
+/* Executes a KV_SCAN in the shard, and appends one page (protocol.h). */
 #ifndef RGKV_KV_SCAN_TREE_H
 #define RGKV_KV_SCAN_TREE_H
 

@@ -85,7 +85,8 @@ static bool follows(const struct shard_snapshot *a, const struct shard_snapshot 
     return a->revision != b->revision ? a->revision > b->revision : a->id > b->id;
 }
 
-/* The order chooses the guards, so it must not depend on whether the snapshots were taken or loaded. */
+/* Inserts a snapshot in the order of revision and id. The order determines each dead row's guard (keep.h), so it must
+ * not depend on whether the snapshots were taken or loaded. */
 static void snapshot_insert(struct shard_catalog *c, const struct shard_snapshot *s)
 {
     ARRAY_RESERVE_ONE(c->snapshots, c->n, c->room);

@@ -53,7 +53,7 @@ bool catalog_knows(const struct kv *k, uint32_t shard, uint64_t id);
 /* The guard of a row that lived in the revisions [born, died), if the guard needs the row. Else NULL. */
 struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64_t born, uint64_t died);
 void catalog_charge(struct kv *k, uint32_t shard, struct shard_snapshot *s, uint64_t bytes); /* Adds held bytes. */
-/* Adds a leased snapshot, or gives it a new end. */
+/* Adds a leased snapshot, or renews its lease until `until_us`. */
 void catalog_lease(struct kv *k, uint32_t shard, uint64_t id, uint64_t until_us);
 void catalog_drop(struct kv *k, uint32_t shard, uint64_t id); /* If the shard has it. */
 

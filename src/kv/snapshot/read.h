@@ -33,7 +33,8 @@ struct kv_attr snapshot_attr(const struct op *o, const struct meta *m); /* As a 
 /* ---- list.c ---- */
 /* Appends a page of the directory with this prefix. True: there are more names. */
 bool snapshot_list_page(const struct op *o, const struct snapshot_view *v, struct bytes prefix, struct buf *out);
-/* Lists the names behind `after` in that directory, one by one. `prefix` is borrowed, and no row may change meanwhile. */
+/* Opens an iterator over the names after `after` in the directory with this prefix. `prefix` is borrowed, and no row
+ * may change while the iterator is open. */
 struct snapshot_names *snapshot_names_open(const struct snapshot_view *v, struct bytes prefix, struct bytes after);
 /* Takes the next name, which is valid until the next call. `*ret_exists` is false for a name that only other revisions
  * have; otherwise `*ret_f` is its file. Returns false at the end. */

@@ -327,7 +327,8 @@ static bool takes_snapshot(const struct kv_request *q)
     return q->op == KV_SNAPSHOT_LEASE && snapshot_lease_parse(q->data, &l) && l.action == SNAPSHOT_LEASE_TAKE;
 }
 
-/* Lets a leased snapshot wait as a barrier does. The gate stays closed between the attempts of its client. */
+/* Makes a leased snapshot wait for the shard's open holds, as a barrier does. The gate stays closed between the
+ * client's attempts. */
 static enum hold_verdict check_snapshot(struct node *n, struct replica *r, uint32_t shard, struct hold_wait **wait)
 {
     if (hold_gate_is_clear(n, r, shard)) {

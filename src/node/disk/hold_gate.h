@@ -3,7 +3,8 @@
  * A hold counts from the moment at which its entry is logged, so that no other change gets in before it is applied.
  * Until then the file may have no number, so the leader also notes its name.
  *
- * A barrier, a leased snapshot or a freeze *closes* the gate: no new hold begins, and the open ones continue to their end. */
+ * A barrier, a leased snapshot or a freeze *closes* the gate: no new hold begins, and the open holds continue to their
+ * end. */
 #ifndef RGKV_NODE_HOLD_GATE_H
 #define RGKV_NODE_HOLD_GATE_H
 
