@@ -17,9 +17,9 @@ struct cluster {
         uint64_t version, shard_time_s; /* An error has the time, too. */
         bool more;
         struct kv_attr attr;
-        enum rgkv_err err;  /* The client's own result, which tells an unknown outcome from an unreachable cluster. */
+        enum rgkv_err err; /* The client's own result, which tells an unknown outcome from an unreachable cluster. */
         uint32_t txn_line; /* The line that has made a KV_TXN fail, or 0. */
-    } reply; /* To the last CLIENT_KV. A CLIENT_READ sets only `data`. */
+    } reply;               /* To the last CLIENT_KV. A CLIENT_READ sets only `data`. */
 };
 
 /* Fetches the view. The list must not be empty. NOT_PERMITTED: the key is refused.

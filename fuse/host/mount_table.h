@@ -14,8 +14,8 @@ struct mount_entry {
     char device[24]; /* "0:57" */
     bool rgkvfs;
     bool is_stale; /* It shows a stale copy, so no command may choose it by default. */
-    uid_t owner; /* Only of a FUSE mount. */
-    gid_t group; /* The group with which the owner has mounted it. */
+    uid_t owner;   /* Only of a FUSE mount. */
+    gid_t group;   /* The group with which the owner has mounted it. */
     char path[PATH_MAX];
     char root[PATH_MAX];       /* The directory of the file system that is at `path`. */
     char source[NAME_MAX + 1]; /* Its beginning, with the escapes of the table. Only of an rgkvfs mount. */

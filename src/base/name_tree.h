@@ -14,9 +14,9 @@ static inline struct bytes name_node_text(const struct name_node *n) { return by
 
 /* The name must be new, and stays borrowed. */
 void name_tree_insert(struct name_node **root, struct name_node *n, struct bytes name);
-void name_tree_remove(struct name_node **root, const struct name_node *n);    /* It must be in the set. */
-struct name_node *name_tree_from(struct name_node *root, struct bytes name);  /* The lowest not below it, or NULL. */
-struct name_node *name_tree_after(struct name_node *root, struct bytes name); /* The lowest above it, or NULL. */
+void name_tree_remove(struct name_node **root, const struct name_node *n);     /* It must be in the set. */
+struct name_node *name_tree_from(struct name_node *root, struct bytes name);   /* The lowest not below it, or NULL. */
+struct name_node *name_tree_after(struct name_node *root, struct bytes name);  /* The lowest above it, or NULL. */
 struct name_node *name_tree_before(struct name_node *root, struct bytes name); /* The highest below it, or NULL. */
 
 typedef bool name_visitor(struct name_node *n, void *arg);

@@ -25,7 +25,8 @@ base64 -w 100 /dev/urandom 2>/dev/null | head -n "$keys" |
 awk '{ printf "{\"key\":\"%s\",\"value\":\"%s\"}\n", $1, $2 }' "$work/pairs" >"$work/input"
 for size in ${has_etcd:+128 5000}; do
     mkdir "$work/txns$size"
-    sed 's|^|put app/|' "$work/pairs" | (cd "$work/txns$size" && split -l "$size" --filter '{ echo; cat; echo; echo; } >$FILE')
+    sed 's|^|put app/|' "$work/pairs" |
+        (cd "$work/txns$size" && split -l "$size" --filter '{ echo; cat; echo; echo; } >$FILE')
 done
 
 # timed ROW COMMAND…: records the seconds, and the peak memory of the largest process. The output goes to $work/out.

@@ -14,7 +14,7 @@ void advise_start(struct problem *p, const char *addr);
 void advise_network(struct problem *p, const char *addr); /* `addr` gives the port. */
 void advise_free_space(struct problem *p, const char *addr);
 void advise_disk_check(struct problem *p, const char *addr);
-void lost_list_add(struct buf *lost, const char *addr); /* Adds to the argument of --lost, unless it has `addr`. */
+void lost_list_add(struct buf *lost, const char *addr);    /* Adds to the argument of --lost, unless it has `addr`. */
 void advise_recover(struct problem *p, struct bytes lost); /* Also names the way to copy files without a quorum. */
 void advise_backup(struct problem *p);
 

@@ -22,7 +22,7 @@
 struct shard_snapshot {
     uint64_t id, revision, held_bytes;
     uint64_t until_us; /* Of a leased snapshot (scan/protocol.h): the shard's time at which it ends. */
-    bool indexed; /* It was taken with FORMAT_LARGE, so its old rows have cell rows (cells.h). */
+    bool indexed;      /* It was taken with FORMAT_LARGE, so its old rows have cell rows (cells.h). */
 };
 struct shard_catalog {
     struct shard_snapshot *snapshots; /* By revision, and then by id. The controller's ids therefore rise. */

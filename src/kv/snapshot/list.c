@@ -20,7 +20,7 @@ struct merge {
     struct listing old;     /* Only if `scans_old` is set. */
     bool scans_cells, scans_old;
     bool has_live, has_old; /* `has_old` is for either scan. */
-    struct buf name; /* The current one. */
+    struct buf name;        /* The current one. */
 };
 
 static struct rowkey name_key(const struct merge *m, struct bytes name)

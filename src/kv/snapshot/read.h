@@ -21,7 +21,8 @@ enum rgkv_err snapshot_walk(struct op *o, const struct snapshot_view *v, struct 
 /* Finds the directory that has this number now. NOT_FOUND. */
 enum rgkv_err snapshot_find_dir(struct op *o, const struct snapshot_view *v, uint64_t ino, struct found *f);
 /* Finds a name in the directory with this prefix, which may be `f->prefix`. It has the errors of snapshot_walk(). */
-enum rgkv_err snapshot_find_child(const struct snapshot_view *v, struct bytes prefix, struct bytes name, struct found *f);
+enum rgkv_err snapshot_find_child(const struct snapshot_view *v, struct bytes prefix, struct bytes name,
+                                  struct found *f);
 /* Sets only `f->dentry` for that name. False: the key would be too long. */
 bool snapshot_name_child(struct bytes prefix, struct bytes name, struct found *f);
 /* Completes `f` from its `dentry` and the `meta` of that row. */

@@ -67,7 +67,8 @@ static enum rgkv_err name_check(struct bytes name)
     return bytes_eq(name, bytes_str(".ctrl")) ? RGKV_OK : kv_key_check(name);
 }
 
-enum rgkv_err snapshot_find_child(const struct snapshot_view *v, struct bytes prefix, struct bytes name, struct found *f)
+enum rgkv_err snapshot_find_child(const struct snapshot_view *v, struct bytes prefix, struct bytes name,
+                                  struct found *f)
 {
     enum rgkv_err err = memchr(name.data, '/', name.len) ? RGKV_INVALID : name_check(name);
     if (err)

@@ -36,7 +36,7 @@ static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn
 static enum rgkv_err propose_checked(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
                                      const struct kv_request *q)
 {
-    if (txns_would_stall(n, r, q))
+    if (txns_would_stall(n, r, q) || !txn_pace_admits(n, r, q))
         return RGKV_BUSY;
     if (kv_upload_waits(r->kv, q, replica_time_us(n, r)))
         return RGKV_MOVING;

@@ -72,11 +72,11 @@ struct tree {
     unsigned number;
     char paths[PATHS][PATH_BYTES];
     char keys_in_b[PATHS][PATH_BYTES]; /* By the number of b, as a mount sends them. Empty until b is made. */
-    uint64_t dir_inos[PATH_S]; /* 0: the directory is not made yet. */
+    uint64_t dir_inos[PATH_S];         /* 0: the directory is not made yet. */
     struct query queries[QUERIES_MAX];
     unsigned n_queries;
     unsigned scan_steps[READERS_MAX]; /* That each reader has taken. */
-    struct tree *next; /* The older one. */
+    struct tree *next;                /* The older one. */
 };
 
 struct edit {

@@ -23,7 +23,8 @@ check_same "import" "$(kv import "$m/copy/of/app" all.json)" 0
 check "has all contents" diff -r --no-dereference "$m/app" "$work/b/copy/of/app"
 check "and all modes" diff <(describe "$m/app") <(describe "$m/copy/of/app")
 echo changed | tee "$m/copy/of/app/run" >"$m/copy/of/app/hard" && rm "$m/copy/of/app/db/text"
-check "keys that exist are named" says "3 *hard: it exists; --overwrite*nothing was imported" "$(kv import "$m/copy/of/app" all.json)"
+check "keys that exist are named" \
+    says "3 *hard: it exists; --overwrite*nothing was imported" "$(kv import "$m/copy/of/app" all.json)"
 check "before any change" test ! -e "$m/copy/of/app/db/text"
 check_same "--overwrite" "$(kv import --overwrite "$m/copy/of/app" <all.json)" 0
 check "replaces them" diff -r --no-dereference "$m/app" "$m/copy/of/app"
@@ -33,14 +34,18 @@ check "a key keeps its TTL" says "3[0-9][0-9][0-9]" "$("$rgkvfs" get --json "$m/
 # ---- what an import does not widen, shorten or replace ----
 
 mkdir -m 1777 "$m/odd" && mkfifo "$m/odd/pipe" && echo 1 >"$m/odd/a" && ln "$m/odd/a" "$m/odd/b"
-check "a pipe is left out" says "0 pipe: warning: left out*" "$(outcome sh -c '"$0" export "$1" >odd.json' "$rgkvfs" "$m/odd")"
-check "and never replaced" says "3 *pipe or a socket*" "$(echo '{"key":"pipe","link":"x"}' | kv import --overwrite "$m/odd")"
+check "a pipe is left out" \
+    says "0 pipe: warning: left out*" "$(outcome sh -c '"$0" export "$1" >odd.json' "$rgkvfs" "$m/odd")"
+check "and never replaced" \
+    says "3 *pipe or a socket*" "$(echo '{"key":"pipe","link":"x"}' | kv import --overwrite "$m/odd")"
 (umask 0 && "$rgkvfs" import "$m/odd2" odd.json)
 check_same "no umask widens a mode" "$(stat -c %a "$m/odd2" "$m/odd2/a" | paste -sd' ')" "755 644"
 check "an open directory is named" says "3 *more users*" "$(echo '{"key":"./","mode":"0700"}' | kv import "$m/odd2")"
 check_same "hard links are overwritten" "$(grep -v '"./"' odd.json | kv import --overwrite "$m/odd")" 0
-check_same "so is a key with a TTL" "$(echo '{"key":"key","value":"s","mode":"0600"}' | kv import --overwrite "$m/brief2")" 0
-check_same "which loses it, and its readers" "$("$rgkvfs" get --json "$m/brief2/key" | jq -c '[.value, .ttl, .mode]')" '["s",null,"0600"]'
+check_same "so is a key with a TTL" \
+    "$(echo '{"key":"key","value":"s","mode":"0600"}' | kv import --overwrite "$m/brief2")" 0
+check_same "which loses it, and its readers" \
+    "$("$rgkvfs" get --json "$m/brief2/key" | jq -c '[.value, .ttl, .mode]')" '["s",null,"0600"]'
 printf '{"key":"big","value":"%02000000d","mode":"0400","ttl":100}\n' 0 >big.json
 check_same "a user imports a large read-only key" "$(kv_as 1000 import "$m/odd" <big.json)" 0
 check_same "with its TTL" "$("$rgkvfs" get --json "$m/odd/big" | jq -c '[.ttl, .mode]')" '[100,"0400"]'
@@ -99,15 +104,18 @@ for store in etcd consul own; do
         check "gives the keys" diff -r wanted "$m/from/$store/$file"
     done
 done
-check "a lease of etcd is not dropped silently" says "0 warning: 1 keys have leases*" "$(kv import "$m/from/lease" etcd.json)"
+check "a lease of etcd is not dropped silently" \
+    says "0 warning: 1 keys have leases*" "$(kv import "$m/from/lease" etcd.json)"
 
 # ---- keys that are refused ----
 
 mkdir -p "$m/target/dir" "$m/elsewhere" && ln -s ../elsewhere "$m/target/link" && touch "$m/target/file"
 # refused PATTERN LINE…: an import of these lines and a good one fails, and changes nothing.
 refused() {
-    check "refused: ${*:2}" says "3 *$1*" "$(printf '%s\n' '{"key":"good","value":""}' "${@:2}" | kv import --overwrite "$m/target")"
-    check_same "nothing was changed" "$(ls "$m/target" "$m/elsewhere" | paste -sd' ')" "$m/elsewhere:  $m/target: dir file link"
+    check "refused: ${*:2}" \
+        says "3 *$1*" "$(printf '%s\n' '{"key":"good","value":""}' "${@:2}" | kv import --overwrite "$m/target")"
+    check_same "nothing was changed" \
+        "$(ls "$m/target" "$m/elsewhere" | paste -sd' ')" "$m/elsewhere:  $m/target: dir file link"
 }
 key() { echo "{\"key\":\"$1\",\"value\":\"v\"}"; }
 refused "a/b: it has a value, and is also" "$(key a/b/c)" "$(key a/b-)" "$(key a/b)"

@@ -39,7 +39,8 @@ check "parents and odd values log nothing" no_match -E "put app/db/host: no such
 # ---- conditions ----
 
 etag=$("$rgkvfs" get --json "$m/app/db/host" | jq -r .etag)
-check_same "the etag is the file's" "$etag" "$(getfattr --absolute-names --only-values -n user.rgkv.etag "$m/app/db/host")"
+check_same "the etag is the file's" "$etag" \
+    "$(getfattr --absolute-names --only-values -n user.rgkv.etag "$m/app/db/host")"
 check_same "--if holds" "$(kv put --if "$etag" "$m/app/db/host" 3)" 0
 check "only once" says "1 *condition does not hold" "$(kv put --if "$etag" "$m/app/db/host" 4)"
 check "also for del" says "1 *" "$(kv del --if "$etag" "$m/app/db/host")"
@@ -100,7 +101,8 @@ for way in mount cluster; do
 done
 check "nothing was removed" test -e "$m/home/mine/theirs/f" -a -d "$m/home/empty"
 setfacl -m u:1000:r "$m/home/secret"
-check_same "an access control list counts" "$(kv_as 1000 get "$m/home/secret") $(kv_as 1001 get "$m/home/secret" | cut -c1)" "0 s 3"
+check_same "an access control list counts" \
+    "$(kv_as 1000 get "$m/home/secret") $(kv_as 1001 get "$m/home/secret" | cut -c1)" "0 s 3"
 # shellcheck disable=SC2016
 check "a covered key stays hidden" prints_no theirs/f unshare -m sh -c \
     'mount -t tmpfs none "$1/home/mine/theirs" && { "$2" export "$1/home" || true; }' sh "$m" "$rgkvfs"

@@ -39,7 +39,8 @@ check_errno EIO "and a copy of everything" cp -a "$s" "$work/rescued"
 check_same "get reads the stale mount" "$("$rgkvfs" get "$s/d$a/file")" "$a"
 check_same "and needs none" "$("$rgkvfs" get --stale="$work/node1" "d$b2/file" 2>"$work/report")" "$a2"
 check "it warns" reported "may be missing"
-check_same "an export has no revision" "$("$rgkvfs" export --stale="$work/node1" "d$b" | jq -c '.key // .revision' | paste -sd" ")" '"file" null'
+check_same "an export has no revision" \
+    "$("$rgkvfs" export --stale="$work/node1" "d$b" | jq -c '.key // .revision' | paste -sd" ")" '"file" null'
 check_status 3 "get does not call a key of the third group missing" "$rgkvfs" get --stale="$work/node1" "d$c2"
 check_status 3 "an export of the root is not silently incomplete" "$rgkvfs" export --stale="$work/node1" / >/dev/null
 stale_stop

@@ -64,7 +64,7 @@ static void count_presence(struct outside *w, uint64_t conn, const struct msg *m
     n_presences += m->kind == MSG_PRESENCE;
 }
 
-/* A controller that is still being founded drops the name. A machine that died before it was repeated stayed nameless. */
+/* A controller that is still being founded drops the name, and a machine may die before it repeats that. */
 static void each_new_view_repeats_the_host_name(void **state)
 {
     struct outside w = member();
