@@ -93,8 +93,8 @@ static int end_page(struct tree_reader *r, bool is_last)
     return keys_print(x->call, &x->printer.out);
 }
 
-/* Prints the line that shows the export to be complete. No watch can continue from the root, or from a stale copy, which
- * may have changes that the cluster has dropped. */
+/* Prints the line that shows the export to be complete. No watch can continue from the root, or from a stale copy,
+ * which may have changes that the cluster has dropped. */
 static int print_last_line(struct export *x)
 {
     const bool has_revision = !x->reader.is_of_root && !x->reader.store->is_stale;

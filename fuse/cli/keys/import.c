@@ -72,7 +72,7 @@ static void refuse(void *call, struct bytes key, const char *reason)
 static int read_input(struct import *x)
 {
     struct keys_call *c = x->call;
-    const bool is_file = c->operand && strcmp(c->operand, "-");
+    const bool is_file = c->operand && strcmp(c->operand, "-") != 0;
     const int fd = is_file ? open(c->operand, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
     struct buf raw = {0}, text = {0};
     struct input_losses losses = {0};

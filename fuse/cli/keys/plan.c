@@ -102,10 +102,14 @@ static void append_dir(struct import_plan *p, struct bytes path)
 static void append_with_parents(struct import_plan *p, struct plan_key k)
 {
     const struct bytes path = plan_path(&k);
-    if (!p->n && path.len)
+    if (!p->n && !path.len) {
+        append(p, k);
+        return;
+    }
+    if (!p->n)
         append_dir(p, BYTES_EMPTY);
-    const struct plan_key last = p->n ? p->keys[p->n - 1] : (struct plan_key){.type = KV_DIR};
-    if (p->n && bytes_eq(plan_path(&last), path))
+    const struct plan_key last = p->keys[p->n - 1];
+    if (bytes_eq(plan_path(&last), path))
         p->refuse(p->arg, path, "the input has this key twice");
     else if (last.type != KV_DIR && is_within(path, plan_path(&last)))
         p->refuse(p->arg, plan_path(&last), "it has a value, and is also the directory of another key");

@@ -18,13 +18,10 @@ struct plan_key {
         bool expires;
     } old; /* For the caller: the file that the key will replace. */
 };
-static inline struct bytes plan_path(const struct plan_key *k)
-{
-    return bytes_first(blob_bytes(k->bytes), k->path_len);
-}
+static inline struct bytes plan_path(const struct plan_key *k) { return bytes_of(k->bytes->data, k->path_len); }
 static inline struct bytes plan_value(const struct plan_key *k)
 {
-    return bytes_from(blob_bytes(k->bytes), k->path_len);
+    return bytes_of(k->bytes->data + k->path_len, k->bytes->len - k->path_len);
 }
 
 struct import_plan {

@@ -22,7 +22,7 @@ void record_print(struct record_printer *p, struct bytes key, const struct scan_
 /* Ends the line of a value that cannot be read to its end. The line stays invalid JSON, so that no program takes it for
  * the whole value. */
 void record_break_off(struct record_printer *p);
-/* Prints the line that ends a top-level directory, or the export if `directory` is empty. Revision 0 stands for none. */
+/* Prints the line that ends a top-level directory, or the export if `directory` is empty. Revision 0 is none. */
 void record_print_revision(struct record_printer *p, struct bytes directory, uint64_t revision);
 void record_printer_release(struct record_printer *p);
 

@@ -15,7 +15,8 @@
 
 struct store {
     /* Runs up to STORE_TXNS_MAX transactions, each of whose texts ends with `commit`. They may run in any order, or at
-     * once, so that they share their syncs. If one fails, others may have committed. New files get the process's umask. */
+     * once, so that they share their syncs. If one fails, others may have committed. New files get the process's
+     * umask. */
     int (*transact)(struct store *s, const struct buf *texts, unsigned n);
     /* Sends a KV_SCAN, with the caller's identity added, or a KV_SNAPSHOT_LEASE. The reply is valid until the next
      * request. */

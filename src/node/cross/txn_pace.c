@@ -6,11 +6,14 @@
 static unsigned count_lines(const struct kv_request *q)
 {
     unsigned count = 0;
+    struct txn t;
     struct txn_line unused;
-    for (struct bytes lines = q->op == KV_TXN ? txn_of(q->data).lines : BYTES_EMPTY; txn_next(&lines, &unused);)
+    for (bool is_txn = q->op == KV_TXN && txn_parse(q->data, &t); is_txn && txn_next(&t.lines, &unused);)
         count++;
     return count;
 }
+
+bool txn_is_large(const struct kv_request *q) { return count_lines(q) >= TXN_PACE_LINES_MIN; }
 
 /* True if each other voter that answers has applied the entry. */
 static bool is_applied_by_voters(const struct replica *r, uint64_t index)

@@ -11,7 +11,7 @@
 
 #define TXN_PACE_LINES_MIN 32u /* A smaller transaction neither counts nor waits. */
 #define TXN_PACE_PORTION_LINES 8192u
-#define TXN_PACE_WAIT_US 3000000u /* The longest time from the beginning of one portion to that of the next. */
+#define TXN_PACE_WAIT_US 10000000u /* The longest time from the beginning of one portion to that of the next. */
 
 struct node;
 struct replica;
@@ -22,6 +22,7 @@ struct txn_pace {
     uint64_t began_us;
 };
 
+bool txn_is_large(const struct kv_request *q); /* True for a valid KV_TXN with at least TXN_PACE_LINES_MIN lines. */
 /* Returns false if the request must be retried later. Otherwise it is counted. */
 bool txn_pace_admits(const struct node *n, struct replica *r, const struct kv_request *q);
 

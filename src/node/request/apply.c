@@ -212,6 +212,7 @@ static enum rgkv_err apply_command(struct node *n, struct replica *r, const stru
             return RGKV_PENDING;
         /* The first two may take long, and the others must end their run. */
         *ret_long = c.kind == KV_CLOCK || c.kind == KV_REVIVE || c.kind == KV_VERIFY || c.kind == KV_BARRIER;
+        *ret_long |= c.kind == KV_REQUEST && txn_is_large(&c.request); /* A run of these would outlast an election. */
         const struct txn_failures *failures = kv_txn_failures(r->kv);
         uint64_t failures_before = failures->count;
         err = kv_apply(r->kv, &c, &a->kv);

@@ -47,6 +47,7 @@ static void large_transactions_wait_for_a_follower_but_not_for_ever(void **state
 {
     struct outside w = member();
     start(&w);
+    one_entry_is_committed(&w);
     lead_after(&w, TERM - 1);
     assert_int_equal(admit_until_refusal(&w), 2 * PORTION_TXNS);
     assert_true(offer(&w, TXN_PACE_LINES_MIN - 1));
