@@ -16,6 +16,7 @@ old_data="$old_data|src/ctrl/verify/verify_record\.c"
 # The files that raise data to the floor, or refuse what is below it.
 guards='src/node/(node\.c|core/(floor|recovery|replica)\.c|member/poll\.c)|src/rgkvd/datadir\.c'
 guards="$guards|src/client/(view\.c|handover\.c|recover/plan\.c)|fuse/cli/admin/recover_export\.c"
+guards="$guards|src/node/stale_copy\.c"
 
 # outside REGEX FILES: prints the lines that match REGEX, except in the files whose names match FILES.
 outside() { grep -rnE --include='*.[ch]' "$1" src fuse | grep -vE "^($2):"; }

@@ -16,6 +16,9 @@
  * user namespace, the thread could have hidden the mount point itself. */
 MUST_USE enum rgkv_err caller_view_read(struct call *c, const char *written, call_then *again, struct mount_view *ret_v,
                                         const char **ret_why);
+/* The same for a reader that must see the mount point in any case. The thread need not be a waiter. */
+MUST_USE enum rgkv_err caller_view_read_rooted(struct call *c, call_then *again, struct mount_view *ret_v,
+                                               const char **ret_why);
 /* True if the calling thread has CAP_SYS_ADMIN and shares this process's mount namespace. Such a thread is not in a
  * sandbox, so its reads are not checked against a view. The thread must be a waiter (caller/procfs.h). */
 bool caller_administers_mounts(const struct call *c, const struct identity *caller);

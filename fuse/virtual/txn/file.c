@@ -23,6 +23,8 @@ struct txn_file {
     bool overlapped; /* Another write was refused meanwhile, so the text has a gap. */
     bool released;
     struct buf scan_order; /* If it is not empty, a read carries it out (scan_order.h). */
+    /* The sender of that order. A read may be asynchronous, so its thread may have executed a setuid program since. */
+    struct identity scanner;
 };
 
 struct write_call {
@@ -56,6 +58,7 @@ static void file_release(void *file)
     txn_text_release(&f->text);
     buf_release(&f->why);
     buf_release(&f->scan_order);
+    identity_release(&f->scanner);
     fh_free(f->fh);
     mem_free(f);
 }
@@ -146,6 +149,7 @@ static void file_archive(struct archive *a, struct mount *m, void *file)
     ARCHIVE_NUMBER(a, 6, f->written);
     ARCHIVE_NUMBER(a, 7, f->base);
     archive_buf(a, 8, &f->scan_order);
+    ARCHIVE_PART(a, 9, identity_archive, &f->scanner);
 }
 
 /* ---- read ---- */
@@ -170,7 +174,7 @@ static void txn_read(fuse_req_t req, fuse_ino_t id, size_t size, off_t off, stru
     struct txn_file *f = file_of(fi);
     struct buf text = {0};
     if (f->scan_order.len) {
-        scan_run(req, buf_bytes(&f->scan_order), size);
+        scan_run(req, buf_bytes(&f->scan_order), &f->scanner, size);
         return;
     }
     if (!off || f->written)
@@ -192,7 +196,11 @@ static void txn_ioctl(fuse_req_t req, fuse_ino_t id, unsigned cmd, void *arg, st
         fuse_reply_err(req, ENOTTY);
         return;
     }
-    buf_set(&file_of(fi)->scan_order, bytes_of(in, in_bytes));
+    struct txn_file *f = file_of(fi);
+    const struct fuse_ctx *who = fuse_req_ctx(req);
+    identity_release(&f->scanner);
+    f->scanner = identity_of_thread(who->pid, who->uid, who->gid);
+    buf_set(&f->scan_order, bytes_of(in, in_bytes));
     fuse_reply_ioctl(req, 0, NULL, 0);
 }
 

@@ -86,10 +86,10 @@ static void check_view(struct call *call, enum rgkv_err err, const char *why)
         call_reply_err(call, err, why);
         return;
     }
-    err = caller_view_read(call, NULL, check_view, &view, &why);
+    err = caller_view_read_rooted(call, check_view, &view, &why);
     if (err == RGKV_PENDING)
         return;
-    const bool is_hidden = !mount_view_has_root(&view) || mount_view_access(&view, c->order.path) == VIEW_HIDDEN;
+    const bool is_hidden = mount_view_access(&view, c->order.path) == VIEW_HIDDEN;
     collect_hidden(c, &view);
     mount_view_release(&view);
     if (err || is_hidden)
@@ -108,9 +108,7 @@ static void check_caller(struct scan_call *c)
     struct call *call = &c->call;
     const struct mount *m = call->m;
     const struct ctrl_view *view = client_view(net_client_engine(m->client));
-    const struct fuse_ctx *who = fuse_req_ctx(call->req);
     struct buf sentence = {0};
-    c->caller = identity_of_thread(who->pid, who->uid, who->gid);
     if (c->caller.uid == (uid_t)-1) {
         refuse(call, EACCES, "the mount cannot see the caller in /proc, so it cannot check permissions");
     } else if (txn_checks_modes(m, &c->caller) && c->caller.groups.len > TXN_GROUPS_MAX * sizeof(uint32_t)) {
@@ -128,13 +126,16 @@ static void check_caller(struct scan_call *c)
     buf_release(&sentence);
 }
 
-void scan_run(fuse_req_t req, struct bytes order, size_t size)
+void scan_run(fuse_req_t req, struct bytes order, const struct identity *caller, size_t size)
 {
     struct mount *m = fuse_req_userdata(req);
     struct scan_call *c = call_begin(m, req, "scan", sizeof *c);
     c->call.release = scan_release;
     call_node(&c->call, m->inodes.root);
     buf_put(&c->copy, order);
+    c->caller = *caller;
+    c->caller.groups = (struct buf){0};
+    buf_put(&c->caller.groups, buf_bytes(&caller->groups));
     if (size < SCAN_REPLY_HEAD_BYTES + SCAN_PAGE_BYTES_MIN || !scan_order_parse(buf_bytes(&c->copy), &c->order) ||
         (c->order.op == KV_SCAN && !scan_request_parse(c->order.data, &c->request))) {
         call_reply_errno(&c->call, EINVAL);

@@ -1,7 +1,7 @@
 /* The protocol by which a command scans a whole tree through a mount (kv/scan/protocol.h).
  *
  * The command opens `.ctrl/txn` for reading, and passes an *order* with ioctl(2), since a read-only mount refuses
- * writes. Each read(2) then sends that request on behalf of the reading process, and returns the whole reply.
+ * writes. Each read(2) then sends that request on behalf of the ordering process, and returns the whole reply.
  *
  *     order   u8 KV_SCAN or KV_SNAPSHOT_LEASE, le32 shard, le16 length, path, le16 length, the request's data
  *     reply   le32 errno, then the data of the cluster's reply, or a sentence if the errno is not 0
