@@ -133,67 +133,6 @@ const struct command commands[] = {
         .run = command_replace,
     },
     {
-        .name = "get",
-        .topic = "Use keys",
-        .operands = "[--json] [--cluster[=HOST,...] | --stale[=DIR]] KEY",
-        .summary = "print the value of a key, which is never a mixture of two writes",
-        .details = "  --json      print the key, its value and its etag as one line of JSON\n" HELP_CLUSTER HELP_STALE
-                   "\n  rgkvfs get /mnt/kv/app/db/host\n" HELP_STATUS("the key does not exist"),
-        .syntax = SYNTAX_RAW,
-        .own_operands = true,
-        .run = command_get,
-    },
-    {
-        .name = "put",
-        .operands = "[OPTION...] KEY [VALUE]",
-        .summary = "store a value atomically, and make its missing directories",
-        .details = "Without VALUE it stores its standard input, up to 1,000,000 bytes.\n\n"
-                   "  --ttl TIME  remove the key when it has not changed for TIME\n"
-                   "  --if ETAG   only if the key still has this etag, from get --json\n"
-                   "  --if-absent only if the key does not exist\n" HELP_CLUSTER
-                   "\n  rgkvfs put /mnt/kv/app/db/host 10.0.0.5\n" HELP_STATUS("the condition is false"),
-        .syntax = SYNTAX_RAW,
-        .own_operands = true,
-        .run = command_put,
-    },
-    {
-        .name = "del",
-        .operands = "[--prefix | --if ETAG] [--cluster[=HOST,...]] KEY",
-        .summary = "remove a key atomically, or a tree step by step",
-        .details = "  --prefix    remove KEY and all keys below it. This is not atomic\n"
-                   "  --if ETAG   only if the key still has this etag, from get --json\n" HELP_CLUSTER
-                   "\n  rgkvfs del --prefix /mnt/kv/app/db\n" HELP_STATUS("no such key, or the condition is false"),
-        .syntax = SYNTAX_RAW,
-        .own_operands = true,
-        .run = command_del,
-    },
-    {
-        .name = "export",
-        .operands = "[--prefix TEXT] [--cluster[=HOST,...] | --stale[=DIR]] DIRECTORY",
-        .summary = "print all keys below a directory as lines of JSON",
-        .details = "Each top-level directory is read from one snapshot. The last line gives the\n"
-                   "revision for rgkvfs watch --after.\n\n"
-                   "  --prefix TEXT\n"
-                   "              only the keys whose path from DIRECTORY begins with TEXT\n" HELP_CLUSTER HELP_STALE
-                   "\n  rgkvfs export /mnt/kv/app > app.json\n" HELP_STATUS("no such directory"),
-        .syntax = SYNTAX_RAW,
-        .own_operands = true,
-        .run = command_export,
-    },
-    {
-        .name = "import",
-        .operands = "[--overwrite] DIRECTORY [FILE]",
-        .summary = "store keys exported from rgkvfs, etcd or Consul below a directory",
-        .details = "It checks all keys before it stores any. Each key is stored atomically, but the\n"
-                   "import as a whole is not. Without FILE it reads its standard input.\n\n"
-                   "  --overwrite replace the keys that exist\n\n"
-                   "  etcdctl get --prefix / -w json | rgkvfs import /mnt/kv/app\n" HELP_STATUS(
-                       "somebody else has created a key meanwhile"),
-        .syntax = SYNTAX_RAW,
-        .own_operands = true,
-        .run = command_import,
-    },
-    {
         .name = "volume",
         .topic = "Volumes and backups",
         .help = volume_command_help,
@@ -403,8 +342,68 @@ const struct command commands[] = {
         .run = command_evict,
     },
     {
+        .name = "get",
+        .topic = "Keys and programs",
+        .operands = "[--json] [--cluster[=HOST,...] | --stale[=DIR]] KEY",
+        .summary = "print the value of a key, which is never a mixture of two writes",
+        .details = "  --json      print the key, its value and its etag as one line of JSON\n" HELP_CLUSTER HELP_STALE
+                   "\n  rgkvfs get /mnt/kv/app/db/host\n" HELP_STATUS("the key does not exist"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_get,
+    },
+    {
+        .name = "put",
+        .operands = "[OPTION...] KEY [VALUE]",
+        .summary = "store a value atomically, and make its missing directories",
+        .details = "Without VALUE it stores its standard input, up to 1,000,000 bytes.\n\n"
+                   "  --ttl TIME  remove the key when it has not changed for TIME\n"
+                   "  --if ETAG   only if the key still has this etag, from get --json\n"
+                   "  --if-absent only if the key does not exist\n" HELP_CLUSTER
+                   "\n  rgkvfs put /mnt/kv/app/db/host 10.0.0.5\n" HELP_STATUS("the condition is false"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_put,
+    },
+    {
+        .name = "del",
+        .operands = "[--prefix | --if ETAG] [--cluster[=HOST,...]] KEY",
+        .summary = "remove a key atomically, or a tree step by step",
+        .details = "  --prefix    remove KEY and all keys below it. This is not atomic\n"
+                   "  --if ETAG   only if the key still has this etag, from get --json\n" HELP_CLUSTER
+                   "\n  rgkvfs del --prefix /mnt/kv/app/db\n" HELP_STATUS("no such key, or the condition is false"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_del,
+    },
+    {
+        .name = "export",
+        .operands = "[--prefix TEXT] [--cluster[=HOST,...] | --stale[=DIR]] DIRECTORY",
+        .summary = "print all keys below a directory as lines of JSON",
+        .details = "Each top-level directory is read from one snapshot. The last line gives the\n"
+                   "revision for rgkvfs watch --after.\n\n"
+                   "  --prefix TEXT\n"
+                   "              only the keys whose path from DIRECTORY begins with TEXT\n" HELP_CLUSTER HELP_STALE
+                   "\n  rgkvfs export /mnt/kv/app > app.json\n" HELP_STATUS("no such directory"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_export,
+    },
+    {
+        .name = "import",
+        .operands = "[--overwrite] DIRECTORY [FILE]",
+        .summary = "store keys exported from rgkvfs, etcd or Consul below a directory",
+        .details = "It checks all keys before it stores any. Each key is stored atomically, but the\n"
+                   "import as a whole is not. Without FILE it reads its standard input.\n\n"
+                   "  --overwrite replace the keys that exist\n\n"
+                   "  etcdctl get --prefix / -w json | rgkvfs import /mnt/kv/app\n" HELP_STATUS(
+                       "somebody else has created a key meanwhile"),
+        .syntax = SYNTAX_RAW,
+        .own_operands = true,
+        .run = command_import,
+    },
+    {
         .name = "locks",
-        .topic = "Coordinate programs",
         .summary = "list the locks of all mounts",
         .syntax = ARG_JSON,
         .subject = SUBJECT_ALL_FILES,
