@@ -33,5 +33,5 @@ done <<'END'
 7 machines=9 controllers=5 shards=2 snapshot=637 chunk=1000 delay=3594 locks watches
     fault 13, then 959 ms fault 14, then 307 ms
 10 machines=9 controllers=5 shards=7 snapshot=3501 chunk=0 delay=1004 caches readers snapshots watches volumes
-    prehistory fault 8, then 279 ms fault 10, then 234 ms
+    prehistory exports fault 8, then 279 ms fault 10, then 234 ms
 END
