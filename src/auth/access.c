@@ -613,7 +613,7 @@ void access_narrow(const struct access_line *l, const struct access_scope *s, st
 {
     if (!s->numbers && q->flags & KV_IF_INO)
         q->flags |= KV_HERE;
-    if (q->op == KV_LOCK && l->right == ACCESS_READ)
+    if ((q->op == KV_LOCK || q->op == KV_SNAPSHOT_LEASE) && l->right == ACCESS_READ)
         q->flags |= KV_SHARED_ONLY;
     if (l->right == ACCESS_READ)
         q->asks_margin = false;

@@ -4,6 +4,7 @@
 #include "kv/move/move.h"
 #include "kv/pin/pins.h"
 #include "kv/snapshot/cells.h"
+#include "kv/snapshot/keep.h"
 #include "kv/txn/parts.h"
 #include "kv/usage/usage_rows.h"
 #include "kv/watch/history.h"
@@ -219,7 +220,8 @@ bool row_valid(uint32_t format, uint32_t shard, uint32_t nshards, struct bytes k
         return format >= FORMAT_SNAPSHOTS && key.len == 3 + 8 &&
                (value.len == FS_SNAPSHOT_BYTES || (format >= FORMAT_LARGE && value.len == FS_SNAPSHOT_INDEXED_BYTES) ||
                 (format >= FORMAT_ROLLBACK && !value.len) ||
-                (format >= FORMAT_KEYS && value.len == FS_SNAPSHOT_LEASED_BYTES));
+                (format >= FORMAT_KEYS &&
+                 (value.len == FS_SNAPSHOT_LEASED_BYTES || value.len == FS_SNAPSHOT_WITH_HOLDER_BYTES)));
     case ROW_CELL:
         return format >= FORMAT_LARGE && cell_row_valid(key, value);
     case ROW_OLD:

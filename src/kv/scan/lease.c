@@ -5,11 +5,23 @@
 #include "kv/txn/reserve.h"
 #include "kv/watch/history.h"
 
-static unsigned count_leased(const struct shard_catalog *c)
+#define HOLDER_READS_ALL UINT64_MAX /* No directory has this inode number. */
+
+/* Returns the holder whose limit the request counts against: the directory of its credential, HOLDER_READS_ALL for a
+ * read-only credential without a directory, or 0 for a key that may change all files. Only the administrator creates
+ * credentials, so the number of holders is bounded by ACCESS_LINES_MAX. */
+static uint64_t holder_of(const struct kv_request *q)
+{
+    if (q->within)
+        return q->within;
+    return q->flags & KV_SHARED_ONLY ? HOLDER_READS_ALL : 0;
+}
+
+static unsigned count_leased(const struct shard_catalog *c, uint64_t holder)
 {
     unsigned count = 0;
     for (unsigned i = 0; i < c->n; i++)
-        count += snapshot_is_leased(c->snapshots[i].id);
+        count += snapshot_is_leased(c->snapshots[i].id) && c->snapshots[i].holder == holder;
     return count;
 }
 
@@ -18,7 +30,7 @@ static enum rgkv_err check_take(const struct op *o, uint64_t id)
     const struct kv_request *q = o->q;
     if (catalog_find(o->k, q->shard, id))
         return RGKV_EXISTS;
-    if (count_leased(&o->k->catalog->shards[q->shard]) >= LEASED_SNAPSHOTS_MAX)
+    if (count_leased(&o->k->catalog->shards[q->shard], holder_of(q)) >= LEASED_SNAPSHOTS_MAX)
         return RGKV_NO_LOCKS;
     return txn_blocks_leases(o->k, q->shard) ? RGKV_MOVING : RGKV_OK;
 }
@@ -43,7 +55,7 @@ enum rgkv_err snapshot_lease_execute(struct op *o)
     const struct queue_item end = {.due_us = kv_shard_time(o->k, o->shard) + SNAPSHOT_LEASE_US,
                                    .kind = QUEUE_RELEASE,
                                    .generation = l.id};
-    catalog_lease(o->k, shard, l.id, end.due_us);
+    catalog_lease(o->k, shard, l.id, holder_of(o->q), end.due_us);
     gc_queue_with(o->k, shard, end, BYTES_EMPTY);
     watch_history_keep(o->k, shard);
     return RGKV_OK;

@@ -12,7 +12,11 @@
  * consistent, and with a snapshot all pages show the same point in time. Nodes keep no state between pages.
  *
  * A *leased snapshot* is a snapshot of one shard (snapshot/fs_snapshot.h) that the controller does not know. It ends by
- * itself, so any reader may take one. Taking it also starts the shard's history for watches (watch/protocol.h). */
+ * itself, so any reader may take one. Taking it also starts the shard's history for watches (watch/protocol.h).
+ *
+ * Each *holder* has its own limit, so that no tenant can lock out another. The holder is the request's `within`.
+ * Requests without one form two holders: those with KV_SHARED_ONLY, which a node sets for a read-only credential, and
+ * the rest. */
 #ifndef RGKV_KV_SCAN_PROTOCOL_H
 #define RGKV_KV_SCAN_PROTOCOL_H
 
@@ -23,12 +27,12 @@
 /* ---- KV_SNAPSHOT_LEASE ---- */
 
 #define SNAPSHOT_LEASE_US 30000000u
-#define LEASED_SNAPSHOTS_MAX 256u        /* Of one shard. */
+#define LEASED_SNAPSHOTS_MAX 256u        /* Of one holder in one shard. */
 #define LEASED_SNAPSHOT_BIT (1ull << 63) /* In the id. The controller's ids lack it. */
 static inline bool snapshot_is_leased(uint64_t id) { return id & LEASED_SNAPSHOT_BIT; }
 
 enum snapshot_lease_action {
-    SNAPSHOT_LEASE_TAKE,  /* EXISTS; NO_LOCKS: the shard has LEASED_SNAPSHOTS_MAX. */
+    SNAPSHOT_LEASE_TAKE,  /* EXISTS; NO_LOCKS: the holder has LEASED_SNAPSHOTS_MAX. */
     SNAPSHOT_LEASE_RENEW, /* STALE: the lease has ended. */
     SNAPSHOT_LEASE_DROP,
 };

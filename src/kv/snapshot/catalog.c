@@ -70,7 +70,10 @@ struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64
 
 static void snapshot_write(struct kv *k, uint32_t shard, const struct shard_snapshot *s)
 {
-    size_t len = s->until_us ? FS_SNAPSHOT_LEASED_BYTES : s->indexed ? FS_SNAPSHOT_INDEXED_BYTES : FS_SNAPSHOT_BYTES;
+    size_t len = s->holder     ? FS_SNAPSHOT_WITH_HOLDER_BYTES
+                 : s->until_us ? FS_SNAPSHOT_LEASED_BYTES
+                 : s->indexed  ? FS_SNAPSHOT_INDEXED_BYTES
+                               : FS_SNAPSHOT_BYTES;
     struct buf row = {.data = row_put(k, row_fs_snapshot(shard, s->id), len), .cap = len};
     buf_put_le64(&row, s->revision);
     buf_put_le64(&row, s->held_bytes);
@@ -78,6 +81,8 @@ static void snapshot_write(struct kv *k, uint32_t shard, const struct shard_snap
         buf_put_u8(&row, 1);
     if (s->until_us)
         buf_put_le64(&row, s->until_us);
+    if (s->holder)
+        buf_put_le64(&row, s->holder);
 }
 
 static bool follows(const struct shard_snapshot *a, const struct shard_snapshot *b)
@@ -131,7 +136,8 @@ void catalog_load(struct kv *k, uint32_t shard, struct scan *s)
         struct reader key = reader_of(bytes_from(s->key, from.len)), value = reader_of(s->value);
         uint64_t id = read_be64(&key), first = read_le64(&value), second = read_le64(&value);
         bool indexed = s->value.len >= FS_SNAPSHOT_INDEXED_BYTES && read_u8(&value);
-        uint64_t until_us = s->value.len == FS_SNAPSHOT_LEASED_BYTES ? read_le64(&value) : 0;
+        uint64_t until_us = s->value.len >= FS_SNAPSHOT_LEASED_BYTES ? read_le64(&value) : 0;
+        uint64_t holder = s->value.len >= FS_SNAPSHOT_WITH_HOLDER_BYTES ? read_le64(&value) : 0;
         if (!key.ok || (s->value.len && !value.ok))
             k->rows.err = RGKV_DAMAGED;
         else if (!s->value.len)
@@ -139,8 +145,8 @@ void catalog_load(struct kv *k, uint32_t shard, struct scan *s)
         else if (id == LOSS_ID)
             c->lost_below = first;
         else
-            snapshot_insert(c,
-                            &(struct shard_snapshot){id, .revision = first, .held_bytes = second, until_us, indexed});
+            snapshot_insert(c, &(struct shard_snapshot){id, .revision = first, .held_bytes = second, until_us, holder,
+                                                        indexed});
     }
 }
 
@@ -244,11 +250,11 @@ static void shard_take(struct kv *k, uint32_t shard, const struct kv_command *ba
         root_attrs_write(k, id);
 }
 
-void catalog_lease(struct kv *k, uint32_t shard, uint64_t id, uint64_t until_us)
+void catalog_lease(struct kv *k, uint32_t shard, uint64_t id, uint64_t holder, uint64_t until_us)
 {
     if (!catalog_find(k, shard, id))
-        snapshot_insert(&k->catalog->shards[shard],
-                        &(struct shard_snapshot){id, .revision = k->shards[shard].revision, .indexed = true});
+        snapshot_insert(&k->catalog->shards[shard], &(struct shard_snapshot){id, .revision = k->shards[shard].revision,
+                                                                             .holder = holder, .indexed = true});
     struct shard_snapshot *s = catalog_find(k, shard, id);
     s->until_us = until_us;
     snapshot_write(k, shard, s);

@@ -19,9 +19,13 @@
 #include "kv/snapshot/fs_snapshot.h"
 
 /* ---- catalog.c: the snapshots of each shard ---- */
+/* The row of a leased snapshot whose holder is not 0 has one more field: the holder, as le64. */
+#define FS_SNAPSHOT_WITH_HOLDER_BYTES (FS_SNAPSHOT_LEASED_BYTES + 8u)
+
 struct shard_snapshot {
     uint64_t id, revision, held_bytes;
     uint64_t until_us; /* Of a leased snapshot (scan/protocol.h): the shard's time at which it ends. */
+    uint64_t holder;   /* Of a leased snapshot: whose limit it counts against (scan/lease.c). */
     bool indexed;      /* It was taken with FORMAT_LARGE, so its old rows have cell rows (cells.h). */
 };
 struct shard_catalog {
@@ -53,8 +57,8 @@ bool catalog_knows(const struct kv *k, uint32_t shard, uint64_t id);
 /* The guard of a row that lived in the revisions [born, died), if the guard needs the row. Else NULL. */
 struct shard_snapshot *catalog_holder(const struct kv *k, uint32_t shard, uint64_t born, uint64_t died);
 void catalog_charge(struct kv *k, uint32_t shard, struct shard_snapshot *s, uint64_t bytes); /* Adds held bytes. */
-/* Adds a leased snapshot, or renews its lease until `until_us`. */
-void catalog_lease(struct kv *k, uint32_t shard, uint64_t id, uint64_t until_us);
+/* Adds a leased snapshot of `holder`, or renews its lease until `until_us`. A renewal does not change the holder. */
+void catalog_lease(struct kv *k, uint32_t shard, uint64_t id, uint64_t holder, uint64_t until_us);
 void catalog_drop(struct kv *k, uint32_t shard, uint64_t id); /* If the shard has it. */
 
 static inline bool shard_has_snapshots(const struct kv *k, uint32_t shard) { return k->catalog->shards[shard].n; }

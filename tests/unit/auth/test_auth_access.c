@@ -217,6 +217,14 @@ static void a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks(void
     buf_release(&room[0]);
 }
 
+static void a_leased_snapshot_shows_that_its_key_only_reads(void **state)
+{
+    struct buf room[2] = {0};
+    const struct kv_request take = {.op = KV_SNAPSHOT_LEASE};
+    assert_int_equal(narrowed("web read /", &whole, take, room).flags, KV_SHARED_ONLY);
+    assert_int_equal(narrowed("web admin /", &whole, take, room).flags, 0);
+}
+
 static void only_a_key_that_writes_gets_a_margin(void **state)
 {
     struct buf room[2] = {0};
@@ -560,6 +568,7 @@ int main(void)
         cmocka_unit_test(a_second_key_outside_is_refused_for_every_operation),
         cmocka_unit_test(a_key_locks_what_it_may_read),
         cmocka_unit_test(a_claim_is_confined_and_a_key_that_reads_gets_only_shared_locks),
+        cmocka_unit_test(a_leased_snapshot_shows_that_its_key_only_reads),
         cmocka_unit_test(only_a_key_that_writes_gets_a_margin),
         cmocka_unit_test(only_a_key_that_writes_everywhere_touches_the_locks_of_other_mounts),
         cmocka_unit_test(a_key_has_read_leases_only_as_its_own_client),

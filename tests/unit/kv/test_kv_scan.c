@@ -19,13 +19,21 @@ static uint8_t noise[2 * FILE_BYTES_MAX];
 
 /* ---- requests ---- */
 
-static enum rgkv_err lease(struct rig *r, enum snapshot_lease_action action, uint64_t id)
+/* `q` has the fields that a node sets for a credential. */
+static enum rgkv_err lease_as(struct rig *r, struct kv_request q, enum snapshot_lease_action action, uint64_t id)
 {
     struct buf data = {0};
     snapshot_lease_put(&data, &(struct snapshot_lease){action, id});
-    const enum rgkv_err err = rig_do(r, (struct kv_request){.op = KV_SNAPSHOT_LEASE, .data = buf_bytes(&data)});
+    q.op = KV_SNAPSHOT_LEASE;
+    q.data = buf_bytes(&data);
+    const enum rgkv_err err = rig_do(r, q);
     buf_release(&data);
     return err;
+}
+
+static enum rgkv_err lease(struct rig *r, enum snapshot_lease_action action, uint64_t id)
+{
+    return lease_as(r, (struct kv_request){0}, action, id);
 }
 
 /* Reads a page into r->reply as a node does: from memory if that has all rows, and otherwise from the disk. */
@@ -55,6 +63,12 @@ static enum rgkv_err scan(struct rig *r, const char *key, struct scan_request s)
 static bool page_has(const struct rig *r, const char *text)
 {
     return r->reply.data.len && memmem(r->reply.data.data, r->reply.data.len, text, strlen(text));
+}
+
+static uint64_t make_dir(struct rig *r, const char *key)
+{
+    assert_int_equal(on(r, KV_MKDIR, key), RGKV_OK);
+    return r->last.reply.attr.ino;
 }
 
 static void set_mode(struct rig *r, const char *key, uint32_t mode)
@@ -488,6 +502,23 @@ static void a_shard_has_a_limited_number_of_leases(void **state)
     assert_int_equal(lease(r, SNAPSHOT_LEASE_TAKE, ID + LEASED_SNAPSHOTS_MAX), RGKV_OK);
 }
 
+static void a_holder_at_its_limit_locks_out_no_other(void **state)
+{
+    struct rig *r = *state;
+    const uint64_t a = make_dir(r, "a"), b = make_dir(r, "b");
+    const struct kv_request holders[] = {{.within = a}, {.within = b}, {.flags = KV_SHARED_ONLY}, {0}};
+    uint64_t id = ID;
+    ARRAY_FOR_EACH(const struct kv_request, holder, holders, ARRAY_LEN(holders)) {
+        for (unsigned i = 0; i < LEASED_SNAPSHOTS_MAX; i++)
+            assert_int_equal(lease_as(r, *holder, SNAPSHOT_LEASE_TAKE, ++id), RGKV_OK);
+        assert_int_equal(lease_as(r, *holder, SNAPSHOT_LEASE_RENEW, id), RGKV_OK);
+        rig_reopen(r);
+        assert_int_equal(lease_as(r, *holder, SNAPSHOT_LEASE_TAKE, ID), RGKV_NO_LOCKS);
+    }
+    clock_to(r, r->time_us + SNAPSHOT_LEASE_US);
+    assert_no_snapshot_rows(r);
+}
+
 static void the_two_kinds_of_snapshots_cannot_name_each_other(void **state)
 {
     struct rig *r = *state;
@@ -514,12 +545,6 @@ static void an_id_that_is_taken_again_at_once_leaves_no_rows(void **state)
 /* ---- what a caller may not read ---- */
 
 static const struct txn_caller stranger = {.uid = 9, .gid = 9, .checks_modes = true, .root_mode = 0755};
-
-static uint64_t make_dir(struct rig *r, const char *key)
-{
-    assert_int_equal(on(r, KV_MKDIR, key), RGKV_OK);
-    return r->last.reply.attr.ino;
-}
 
 static void set_xattr(struct rig *r, const char *key, const char *name, struct bytes value)
 {
@@ -654,6 +679,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scans_equal_the_model_and_leases_leave_no_rows),
         TEST(a_shard_has_a_limited_number_of_leases),
+        TEST(a_holder_at_its_limit_locks_out_no_other),
         TEST(the_two_kinds_of_snapshots_cannot_name_each_other),
         TEST(an_id_that_is_taken_again_at_once_leaves_no_rows),
         TEST(a_made_up_offset_reveals_no_value),
