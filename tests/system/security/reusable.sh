@@ -17,6 +17,7 @@ new_key once write app
 mount -t tmpfs tmpfs "$secrets" || skip "no tmpfs"
 mounted[secrets]=1
 install -m 444 "$work"/{ci,once}.key "$RGKVFS_KEY" "$secrets"
+install -m 440 "$RGKVFS_KEY" "$secrets/for-group"
 install -m 666 "$work/ci.key" "$secrets/writable"
 mount -o remount,ro "$secrets"
 
@@ -48,6 +49,7 @@ check "an unfit file is refused" says "open to other users" with_key "$work/open
 # ---- modes ----
 
 check "the cluster secret is never open to others" says "open to other users" try "$secrets/key"
+check "or to its group" says "open to other users" try "$secrets/for-group"
 check "nor is a credential that others may write" says "open to other users" try "$secrets/writable"
 
 # ---- an invite in its place ----
