@@ -1,5 +1,6 @@
 #include "fuse/host/options.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -105,12 +106,22 @@ static bool is_selinux_label(const char *word)
            text_starts(word, "defcontext=") || text_starts(word, "rootcontext=");
 }
 
-/* Finds the next word of a list of options. It ends at a comma, unless that is between the quotes of an SELinux label. */
+/* True if `at` is a decimal comma in the size or the time of `word`. No option begins with a digit. */
+static bool is_decimal_comma(const char *word, const char *at)
+{
+    bool takes_number = text_starts(word, "cache_size=") || text_starts(word, "cache=") ||
+                        text_starts(word, "timeout=") || text_starts(word, "wait=");
+    return takes_number && isdigit((uint8_t)at[-1]) && isdigit((uint8_t)at[1]);
+}
+
+/* Finds the next word of a list of options. It ends at a comma, unless that is between the quotes of an SELinux label.
+ * A decimal comma stays in the word, so that the option's parser can name it in its refusal. */
 static const char *next_word(const char *at, size_t *ret_len)
 {
     bool quoted = false;
     at += *at == ',';
-    for (*ret_len = 0; at[*ret_len] && (quoted || at[*ret_len] != ','); ++*ret_len)
+    for (*ret_len = 0; at[*ret_len] && (quoted || at[*ret_len] != ',' || is_decimal_comma(at, at + *ret_len));
+         ++*ret_len)
         quoted ^= at[*ret_len] == '"' && is_selinux_label(at);
     return at;
 }
@@ -167,7 +178,8 @@ MUST_USE static enum rgkv_err parse_cache(struct options *o, const char *text, s
 MUST_USE static enum rgkv_err parse_cache_size(struct options *o, const char *text, struct buf *why)
 {
     if (size_parse(bytes_str(text), &o->cache_bytes))
-        return FAILURE(why, RGKV_INVALID, "cache_size=%s: write a size such as 128M or 1G", text);
+        return FAILURE(why, RGKV_INVALID, "cache_size=%s: write a size such as 128M or 1G%s", text,
+                       size_hint(bytes_str(text)));
     return RGKV_OK;
 }
 

@@ -11,6 +11,7 @@
 #define FRACTION_SCALE_MAX 1000000000u /* Further digits of a fraction are ignored. */
 #define CITED_BYTES_MAX 24u
 #define AMBIGUOUS "is ambiguous: write min or months for M"
+#define HAS_COMMA "has a comma: write a fraction with a point, as in 1.5h"
 
 static const struct unit {
     uint64_t us;
@@ -96,7 +97,7 @@ static const char *take_term(struct bytes *rest, uint64_t bare_us, uint64_t *us)
     if (points.len ? points.len > 1 || !fraction.len : !whole.len)
         return "is not a time such as 90s, 30min, 1h 30min or daily";
     if (!word.len && bytes_starts(*rest, bytes_str(",")))
-        return "has a comma: write a fraction with a point, as in 1.5h";
+        return HAS_COMMA;
     if (bytes_eq(word, bytes_str("M"))) /* systemd means months, and most people mean minutes. */
         return AMBIGUOUS;
     uint64_t unit = word.len ? unit_us(word, false) : rest->len ? 0 : bare_us;
@@ -142,5 +143,7 @@ const char *duration_hint(const char *text)
     const char *cause = NULL;
     for (uint64_t us = 0; !cause && rest.len;)
         cause = take_term(&rest, BARE_REFUSED, &us);
+    if (cause && !strcmp(cause, HAS_COMMA))
+        return "; this time " HAS_COMMA;
     return cause && !strcmp(cause, AMBIGUOUS) ? "; the unit " AMBIGUOUS : "";
 }

@@ -14,7 +14,8 @@ enum bare_number { BARE_REFUSED = 0, BARE_MILLISECONDS = 1000, BARE_SECONDS = 10
 MUST_USE enum rgkv_err duration_parse(struct bytes text, enum bare_number bare, uint64_t *ret_us, struct buf *why);
 /* Also refuses a fraction of a second. A time that is too long becomes UINT32_MAX. */
 MUST_USE enum rgkv_err duration_parse_s(struct bytes text, enum bare_number bare, uint32_t *ret_s, struct buf *why);
-/* Returns a clause to append to the caller's own error message if `text` has the ambiguous unit M. Otherwise "". */
+/* Returns a clause to append to the caller's own error message if `text` has the ambiguous unit M or a decimal comma.
+ * Otherwise "". */
 const char *duration_hint(const char *text);
 
 #endif

@@ -5,6 +5,7 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
+#include "base/size.h"
 #include "fuse/core/call/carried.h"
 #include "fuse/core/call/privacy.h"
 #include "fuse/core/caller/identity.h"
@@ -367,6 +368,20 @@ static bool defers_as_mode(struct xattr_call *c)
     return true;
 }
 
+/* Returns EINVAL for a quota that is not a size. The group would refuse it too, but could not name the cause. */
+static int check_quota(struct xattr_call *c)
+{
+    const struct bytes value = buf_bytes(&c->value);
+    struct buf why = {0};
+    uint64_t unused;
+    if (strcmp(c->name, USAGE_MAX_XATTR) != 0 || size_parse(value, &unused) != RGKV_INVALID)
+        return 0;
+    buf_printf(&why, USAGE_MAX_XATTR " is a size, such as 500G%s", size_hint(value));
+    call_record(&c->call, EINVAL, buf_string(&why));
+    buf_release(&why);
+    return EINVAL;
+}
+
 void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *value, size_t size, int flags)
 {
     if (carried_find(name)) {
@@ -396,7 +411,7 @@ void fs_setxattr(fuse_req_t req, fuse_ino_t ino, const char *name, const char *v
     c->flags = (flags & XATTR_CREATE ? KV_CREATE_ONLY : 0) | (flags & XATTR_REPLACE ? KV_MUST_EXIST : 0);
     if (xattr_is_acl(name)) /* Linux ignores the other flags for lists. */
         c->flags = flags & XATTR_CLEARS_SETGID && !strcmp(name, ACL_ACCESS_XATTR) ? KV_CLEAR_SGID : 0;
-    no = lifetime_is_xattr(bytes_str(name)) ? lifetime_prepare_set(&c->call, name, &c->value) : 0;
+    no = lifetime_is_xattr(bytes_str(name)) ? lifetime_prepare_set(&c->call, name, &c->value) : check_quota(c);
     if (no || defers_as_mode(c))
         call_reply_errno(&c->call, no);
     else if (!strcmp(name, CAPABILITY_XATTR))

@@ -79,5 +79,12 @@ check "is stored" grep -q "^spaced .* limit=1610612736 " "$c/volumes"
 check "a comma in it is named" says "no comma" "$rgkvfs" volume create comma size=1,5G "$m"
 check "in a quota, too" says "no comma" "$rgkvfs" invite m write app max=1,5G "$m"
 check "and in a rate" says "no comma" "$rgkvfs" verify 1,5M "$m"
+mkdir "$work/comma"
+check "in a mount option" says "no comma" "$rgkvfs" "$controllers" "$work/comma" -o cache_size=1,5G,ro
+check "also in a time" says "has a comma" "$rgkvfs" "$controllers" "$work/comma" -o timeout=1,5h
+check_fails "an option of a running mount is refused" at_once mount/options 'cache_size=1,5G\n'
+check "with the cause" last_error "no comma"
+check_errno EINVAL "so is a directory's quota" setfattr -n user.rgkv.max -v 1,5G "$m/app"
+check "with the cause" last_error "user.rgkv.max is a size, such as 500G; a size has no comma"
 check "and for a node" says "no comma" "$rgkvd" --memory-bytes 1,5G
 done_testing
