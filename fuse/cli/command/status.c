@@ -8,6 +8,7 @@
 #include "fuse/virtual/control/lock_text.h"
 #include "fuse/cli/command/json_layout.h"
 #include "fuse/cli/command/text_rows.h"
+#include "fuse/cli/frame/find_mount.h"
 
 static void print_bytes(struct bytes text, FILE *to) { fwrite(text.data, 1, text.len, to); }
 
@@ -165,6 +166,10 @@ static bool explain_down(const char *mount)
 
 int command_status(const struct invocation *in)
 {
+    if (command_mount_is_stale(in->mount)) {
+        (void)fprintf(stderr, "rgkvfs: %s\n", STALE_REFUSAL);
+        return COMMAND_WRONG;
+    }
     if (in->json)
         return status_as_json(in->mount);
     struct buf text = {0};

@@ -391,6 +391,8 @@ static int check_route(const struct watch_command *w)
         return w->route->missing == ENOENT && first && !*w->after
                    ? complain(w->path, "No such file or directory; --wait waits for it", COMMAND_REFUSED)
                    : fail(w, w->route->missing);
+    if (command_mount_is_stale(mount))
+        return complain(w->path, STALE_REFUSAL, COMMAND_WRONG);
     if (command_mount_check(mount, &why) || !reply_begin(mount, &why))
         code = complain(w->path, buf_string(&why), COMMAND_WRONG);
     buf_release(&why);

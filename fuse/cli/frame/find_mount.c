@@ -145,3 +145,10 @@ int command_mount_check(const char *path, struct buf *why)
         buf_printf(why, " is not an rgkvfs mount");
     return number;
 }
+
+bool command_mount_is_stale(const char *path)
+{
+    struct mounted there;
+    struct mount_entry e;
+    return mountpoint_probe(path, &there) && mount_table_find_device(there.device, &e) && e.is_stale;
+}

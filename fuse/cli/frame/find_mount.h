@@ -19,4 +19,9 @@ bool command_mount_exists(const char *path);
  * ENOTSUP: the path is on an rgkvfs mount, but has no control files. */
 int command_mount_check(const char *path, struct buf *why);
 
+/* True if `path` exists on a mount with -o stale. A command that needs the cluster then prints STALE_REFUSAL. */
+bool command_mount_is_stale(const char *path);
+#define STALE_REFUSAL                                                                                                  \
+    "the mount shows a stale copy, which has no connection to the cluster: use a mount without -o stale"
+
 #endif

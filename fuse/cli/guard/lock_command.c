@@ -14,6 +14,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "fuse/cli/frame/find_mount.h"
 #include "fuse/cli/frame/patience.h"
 #include "fuse/cli/guard/descendants.h"
 #include "fuse/cli/guard/guard.h"
@@ -52,8 +53,12 @@ static void refuse_other_file_system(const struct invocation *a)
 {
     struct statfs fs;
     char *copy = mem_strdup(a->words[0]);
-    bool known = !statfs(a->words[0], &fs) || (errno == ENOENT && !statfs(dirname(copy), &fs));
+    const char *existing = a->words[0];
+    bool known = !statfs(existing, &fs) || (errno == ENOENT && !statfs(existing = dirname(copy), &fs));
+    bool is_stale = known && command_mount_is_stale(existing);
     mem_free(copy);
+    if (is_stale)
+        refuse(a, STALE_REFUSAL);
     if (known && fs.f_type != FUSE_SUPER_MAGIC)
         refuse(a, "it is not on an rgkvfs mount");
 }

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -90,11 +91,14 @@ static int commit(const struct registration *r, struct buf *text, struct buf *wh
 /* ---- creating ---- */
 
 /* Appends the transaction lines that require the name to be free, or remove the expiring file that has it. EEXIST: the
- * name belongs to a permanent file. */
+ * name belongs to a permanent file. ELOOP: it belongs to a symbolic link. */
 static int add_takeover(const struct registration *r, struct buf *text)
 {
     struct registration_text etag, lifetime, again;
+    struct stat st;
     int number = read_attribute(r, ETAG_XATTR, &etag);
+    if (number == ENODATA && !lstat(r->path, &st) && S_ISLNK(st.st_mode))
+        return ELOOP;
     if (number == ENOENT) {
         add_line(r, "if", "absent", NULL, text);
         return 0;
@@ -135,6 +139,7 @@ int registration_create(struct registration *r, struct buf *why)
     if (number && !why->len)
         buf_printf(why, "%s",
                    number == EEXIST      ? "it exists and never expires, so it is not replaced"
+                   : number == ELOOP     ? "it is a symbolic link, which is not followed: remove it, or name its target"
                    : number == ECANCELED ? "other programs keep changing it"
                                          : strerror(number));
     return number;

@@ -1,6 +1,7 @@
 /* rgkvfs put: one transaction checks the condition, makes the missing directories, and stores the value. */
 #include <unistd.h>
 
+#include "base/duration.h"
 #include "fuse/cli/keys/commands.h"
 #include "fuse/cli/keys/call.h"
 #include "fuse/virtual/txn/text.h"
@@ -41,6 +42,12 @@ static int store_value(struct keys_call *c, struct bytes value)
     return number;
 }
 
+static bool is_ttl(const char *text)
+{
+    uint32_t seconds;
+    return !duration_parse_s(bytes_str(text), BARE_SECONDS, &seconds, NULL) && seconds && seconds <= LIFETIME_TTL_S_MAX;
+}
+
 static int put(struct keys_call *c)
 {
     struct buf input = {0};
@@ -48,6 +55,10 @@ static int put(struct keys_call *c)
         return STORE_FAIL(c->store, EISDIR, "this path names a directory, which has no value");
     if (c->options[KEYS_IF] && c->options[KEYS_IF_ABSENT])
         return STORE_FAIL(c->store, EINVAL, "--if does not go with --if-absent");
+    if (c->options[KEYS_TTL] && !is_ttl(c->options[KEYS_TTL]))
+        return STORE_FAIL(c->store, EINVAL,
+                          "--ttl must be a time from 1s to 3650d in whole seconds; leave it out to set no TTL%s",
+                          duration_hint(c->options[KEYS_TTL]));
     int number = c->operand ? 0 : keys_read_all(STDIN_FILENO, TXN_PAYLOAD_BYTES_MAX, &input);
     if (number)
         (void)STORE_FAIL(c->store, number, "the standard input cannot be read: %s", strerror(number));

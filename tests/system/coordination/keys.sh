@@ -58,6 +58,7 @@ wait "${racers[@]}"
 check_same "one racer wins, and makes the parents" "$(cut -c1 "$work"/racer? | sort | tr -d '\n')" 011111
 check_same "--ttl" "$(kv put --ttl 1s "$m/app/brief" x)" 0
 check "ends the key" wait_until 20 test ! -e "$work/b/app/brief"
+check "--ttl 0 names the remedy" says "3 *--ttl must be*leave it out*" "$(kv put --ttl 0 "$m/app/never" x)"
 
 # ---- trees ----
 

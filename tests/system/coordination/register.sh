@@ -97,6 +97,9 @@ echo precious >"$m/web/permanent"
 refused 73 "never expires" "$m/web/permanent" up -- true
 check_same "a permanent file stays" "$(cat "$b/web/permanent")" precious
 refused 73 "never expires" "$m/web" up -- true
+ln -s nowhere "$m/web/dangling" && ln -s permanent "$m/web/link"
+for link in dangling link; do refused 73 "is a symbolic link" "$m/web/$link" up -- true; done
+rm "$m"/web/{dangling,link}
 refused 73 "No such file" "$m/missing/one" up -- true
 refused 73 "not an rgkvfs mount" "$work/plain" up -- true
 refused 64 "FILE VALUE -- COMMAND" "$m/web/one" -- echo hello

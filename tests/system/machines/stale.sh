@@ -37,6 +37,14 @@ check "it says what it is" grep -qx "stale 1" "$s/.ctrl/mount/options"
 check "and does not report a healthy cluster" grep -qx degraded "$s/.ctrl/health"
 check "df works" df "$s"
 check "a lock works" flock "$s/etc/last" true
+refuses() { # STATUS ARGUMENT…
+    timeout 20 "$rgkvfs" "${@:2}" >"$work/report" 2>&1
+    check_same "rgkvfs ${*:2}" "$? $(wc -l <"$work/report")" "$1 1"
+    check "it names the cause and the remedy: $(cat "$work/report")" reported "stale copy.*mount without -o stale"
+}
+refuses 3 watch "$s/etc"
+refuses 3 status "$s"
+for name in last new; do refuses 78 lock "$s/etc/$name" -- true; done
 check_errno ENOENT "a missing name is missing" cat "$s/etc/app/key2"
 check_errno EROFS "a write is refused" touch "$s/etc/new"
 must mount -i -o remount,rw "$s"
