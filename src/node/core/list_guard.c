@@ -1,5 +1,6 @@
 #include "node/core/list_guard.h"
 
+#include "kv/scan/protocol.h"
 #include "kv/txn/map_keys.h"
 
 /* No other name sorts between the list and its substitute, so a listing stays in order. */
@@ -32,19 +33,49 @@ static void translate_line_key(const void *nshards, struct bytes *key, struct bu
     translate(key, *(const uint32_t *)nshards, room);
 }
 
+static bool mentions_list(struct bytes data)
+{
+    return data.len && memmem(data.data, data.len, KEY_LIST_FILE, strlen(KEY_LIST_FILE));
+}
+
 /* No line of a transaction is meant for the list. */
 static void translate_txn(struct kv_request *q, uint32_t nshards, struct buf *room)
 {
-    if (q->data.len && memmem(q->data.data, q->data.len, KEY_LIST_FILE, strlen(KEY_LIST_FILE)))
+    if (mentions_list(q->data))
         txn_map_keys(q, translate_line_key, &nshards, room);
 }
 
+/* Translates the paths in a scan of the root. A malformed request stays as it is, and the shard refuses it. */
+static void translate_scan(struct kv_request *q, uint32_t nshards, struct buf *room)
+{
+    struct scan_request s;
+    struct buf after = {0}, hidden = {0}, scratch = {0};
+    if (!mentions_list(q->data) || !scan_request_parse(q->data, &s))
+        return;
+    translate(&s.after, nshards, &after);
+    while (s.hidden.len) {
+        struct bytes path = bytes_take_field(&s.hidden, '\0');
+        translate(&path, nshards, &scratch);
+        buf_put(&hidden, path);
+        buf_put_u8(&hidden, '\0');
+    }
+    s.hidden = buf_bytes(&hidden);
+    scan_request_put(room, &s);
+    q->data = buf_bytes(room);
+    buf_release(&after);
+    buf_release(&hidden);
+    buf_release(&scratch);
+}
+
 static bool lists_root(const struct kv_request *q) { return q->op == KV_LIST && !q->key.len; }
+static bool scans_root(const struct kv_request *q) { return q->op == KV_SCAN && !q->key.len; }
 
 void list_guard_translate(struct kv_request *q, uint32_t nshards, struct buf room[static 2])
 {
     if (q->op == KV_TXN)
         translate_txn(q, nshards, &room[0]);
+    if (scans_root(q))
+        translate_scan(q, nshards, &room[0]);
     if (q->op == KV_TXN || list_guard_is_for_list(q))
         return;
     translate(&q->key, nshards, &room[0]);
@@ -85,14 +116,30 @@ static void filter_parts(struct bytes parts, struct bytes stand_in, struct buf *
     buf_release(&names);
 }
 
+static void filter_page(struct bytes page, uint32_t nshards, struct buf *out)
+{
+    struct reader r = reader_of(page);
+    struct buf path = {0};
+    buf_put(out, read_bytes(&r, SCAN_PAGE_HEAD_BYTES));
+    for (struct scan_entry e; scan_entry_next(&r, &e);) {
+        buf_set(&path, e.path);
+        if (!list_guard_show_key(&path, nshards))
+            continue;
+        e.path = buf_bytes(&path);
+        scan_entry_put(out, &e);
+    }
+    buf_release(&path);
+}
+
 void list_guard_filter(const struct kv_request *q, uint32_t nshards, struct kv_reply *reply, struct buf *room)
 {
     struct buf stand_in = {0};
-    if (!lists_root(q) || reply->err || !reply->data.len ||
-        !memmem(reply->data.data, reply->data.len, KEY_LIST_FILE, strlen(KEY_LIST_FILE)))
+    if (!(lists_root(q) || scans_root(q)) || reply->err || !mentions_list(reply->data))
         return;
     substitute(nshards, &stand_in);
-    if (q->flags & KV_ALL_SHARDS)
+    if (scans_root(q))
+        filter_page(reply->data, nshards, room);
+    else if (q->flags & KV_ALL_SHARDS)
         filter_parts(reply->data, buf_bytes(&stand_in), room);
     else
         filter_names(reply->data, buf_bytes(&stand_in), room);

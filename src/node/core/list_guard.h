@@ -29,8 +29,8 @@ static inline bool list_guard_is_for_list(const struct kv_request *q)
 /* Translates the keys of any other request. The new keys borrow from `room`, which the caller releases. */
 void list_guard_translate(struct kv_request *q, uint32_t nshards, struct buf room[static 2]);
 
-/* Rewrites the reply to a KV_LIST of the root: drops the list, and shows the substitute under the list's name. The new
- * data borrows from `room`, which the caller releases. The reply to any other request stays as it is. */
+/* Rewrites the reply to a KV_LIST or a KV_SCAN of the root: drops the list, and shows the substitute under the list's
+ * name. The new data borrows from `room`, which the caller releases. The reply to any other request stays as it is. */
 void list_guard_filter(const struct kv_request *q, uint32_t nshards, struct kv_reply *reply, struct buf *room);
 
 /* Turns a stored key into the key that mounts use. False: it is the list, which they do not see. */

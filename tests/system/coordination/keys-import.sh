@@ -66,6 +66,11 @@ check_same "with a revision for each directory" "$(jq -r '.directory // empty' r
     "app brief brief2 copy vol"
 check_same "and imported" "$(kv import "$m/whole" root.json) $(cat "$m/whole/top")" "0 top"
 check "without the cluster's own files" no_match -E '"key":"\.(rgkvfs-keys|volumes)' root.json
+mkdir "$m/.rgkvfs-keys" && touch "$m/.rgkvfs-keys"/{1..1100}
+check_same "a user's directory with the name of the key list keeps that name, over several pages" \
+    "$("$rgkvfs" export "$m" | grep -cE '"(key|directory)":"\.rgkvfs-keys(/[0-9]+)?"')" 1101
+"$rgkvfs" del --prefix "$m/.rgkvfs-keys" && echo mine >"$m/.rgkvfs-keys"
+check_same "and so does a file" "$(keys_of --prefix .rgkvfs "$m")" .rgkvfs-keys
 check_same "a reader may leave" "$(set -o pipefail && "$rgkvfs" export "$m" | head -c 1; echo " $?")" "{ 0"
 check "a full disk is an error" says "3 *No space*" "$(outcome sh -c '"$0" export "$1" >/dev/full' "$rgkvfs" "$m/app")"
 
