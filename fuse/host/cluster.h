@@ -17,7 +17,7 @@ struct cluster {
         uint64_t version, shard_time_s; /* An error has the time, too. */
         bool more;
         struct kv_attr attr;
-        enum rgkv_err err; /* The client's own result, which tells an unknown outcome from an unreachable cluster. */
+        enum rgkv_err err; /* The client's own error: it shows whether a failed change may still happen. */
         uint32_t txn_line; /* The line that has made a KV_TXN fail, or 0. */
     } reply;               /* To the last CLIENT_KV. A CLIENT_READ sets only `data`. */
 };

@@ -13,25 +13,6 @@
 static struct call *call_of(struct txn_commit *c) { return &c->victims.call; }
 static struct bytes lines_of(const struct txn_commit *c) { return buf_bytes(&c->text->lines); }
 
-/* ---- the nodes that this mount has for a path ---- */
-
-struct dentry {
-    struct inode *dir, *node; /* NULL: the kernel does not know it. */
-    char name[KEY_COMPONENT_BYTES_MAX + 1];
-};
-
-static struct dentry dentry_at(struct mount *m, struct bytes path)
-{
-    struct dentry d = {.node = m->inodes.root};
-    for (struct bytes name; (name = bytes_take_word(&path, "/")).len;) {
-        memcpy(d.name, name.data, name.len);
-        d.name[name.len] = '\0';
-        d.dir = d.node;
-        d.node = d.dir ? inode_child(&m->inodes, d.dir, d.name) : NULL;
-    }
-    return d;
-}
-
 /* ---- the end ---- */
 
 static void finish(struct txn_commit *c, int number, const char *why)
@@ -71,7 +52,7 @@ static void await_kernel(struct call *call) { outdated_send(call, kernel_has_for
 static void forget_entry(struct txn_commit *c, struct bytes path, enum txn_verb verb)
 {
     struct mount *m = call_of(c)->m;
-    struct dentry d = dentry_at(m, path);
+    struct txn_dentry d = txn_dentry_at(m, m->inodes.root, path);
     bool may_change_name = verb != TXN_SET_XATTR && (!d.node || (verb != TXN_PUT && verb != TXN_APPEND));
     if (!d.dir)
         return;
@@ -83,9 +64,9 @@ static void forget_entry(struct txn_commit *c, struct bytes path, enum txn_verb 
 /* The same as after rename(2) and unlink(2), so that open files are found under their new names. */
 static void update_names(struct mount *m, const struct txn_line *l)
 {
-    struct dentry from = dentry_at(m, l->key), to = {0};
+    struct txn_dentry from = txn_dentry_at(m, m->inodes.root, l->key), to = {0};
     if (l->verb == TXN_RENAME)
-        to = dentry_at(m, l->key2);
+        to = txn_dentry_at(m, m->inodes.root, l->key2);
     if (!from.node || from.node->type == KV_DIR || from.node == to.node)
         return;
     inode_ref(from.node);

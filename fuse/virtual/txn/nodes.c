@@ -12,16 +12,16 @@
 static struct txn_nodes *nodes_of(struct call *call) { return &((struct txn_commit *)call)->nodes; }
 static struct txn_path *current(struct call *call) { return &nodes_of(call)->paths[nodes_of(call)->next]; }
 
-/* Returns the node that this mount has seen at `path` below `n`, or NULL. `n` may be NULL. */
-static struct inode *known_node(struct mount *m, struct inode *n, struct bytes path)
+struct txn_dentry txn_dentry_at(struct mount *m, struct inode *top, struct bytes path)
 {
-    char text[KEY_COMPONENT_BYTES_MAX + 1];
-    for (struct bytes name; n && (name = bytes_take_word(&path, "/")).len;) {
-        memcpy(text, name.data, name.len);
-        text[name.len] = '\0';
-        n = inode_child(&m->inodes, n, text);
+    struct txn_dentry d = {.node = top};
+    for (struct bytes name; (name = bytes_take_word(&path, "/")).len;) {
+        memcpy(d.name, name.data, name.len);
+        d.name[name.len] = '\0';
+        d.dir = d.node;
+        d.node = d.dir ? inode_child(&m->inodes, d.dir, d.name) : NULL;
     }
-    return n;
+    return d;
 }
 
 /* Returns the store's key for a path below the mount's root. Empty: the path has no valid key. */
@@ -71,7 +71,7 @@ static struct inode *node_in(struct call *call, const struct client_effect *e)
 static void take_child(struct call *call, struct inode *dir)
 {
     struct bytes path = current(call)->path, parent = key_parent(path);
-    take_node(call, known_node(call->m, dir, bytes_from(path, parent.len ? parent.len + 1 : 0)));
+    take_node(call, txn_dentry_at(call->m, dir, bytes_from(path, parent.len ? parent.len + 1 : 0)).node);
 }
 
 static void parent_replied(struct call *call, const struct client_effect *e)
@@ -132,7 +132,7 @@ static void take_known_nodes(struct call *call)
 {
     struct txn_nodes *nodes = nodes_of(call);
     ARRAY_FOR_EACH(struct txn_path, p, nodes->paths, nodes->n) {
-        struct inode *n = known_node(call->m, call->node, p->path);
+        struct inode *n = txn_dentry_at(call->m, call->node, p->path).node;
         p->node = n ? inode_ref(n) : NULL;
     }
     nodes->then(call, RGKV_OK, "");
@@ -145,7 +145,7 @@ static struct bytes known_path(const struct call *call, const struct inode *n, s
     if (!inode_below(n, call->node) || tree_path(n, room))
         return BYTES_EMPTY;
     struct bytes path = bytes_from(key_bytes_of(room), prefix_len + (prefix_len > 0));
-    return known_node(call->m, call->node, path) == n ? path : BYTES_EMPTY;
+    return txn_dentry_at(call->m, call->node, path).node == n ? path : BYTES_EMPTY;
 }
 
 static void confirm_next(struct call *call);

@@ -12,6 +12,13 @@
 #include "fuse/core/call/call.h"
 #include "kv/txn/txn.h"
 
+struct txn_dentry {
+    struct inode *dir, *node; /* Borrowed. NULL: the mount does not know it. */
+    char name[KEY_COMPONENT_BYTES_MAX + 1];
+};
+/* Returns what this mount has seen at the valid `path` below `top`, without a request. `top` may be NULL. */
+struct txn_dentry txn_dentry_at(struct mount *m, struct inode *top, struct bytes path);
+
 struct txn_path {
     struct bytes path;
     bool loses_file;    /* The line removes or replaces the file at this path. */
