@@ -32,12 +32,20 @@ struct bytes bytes_take_field(struct bytes *rest, char end)
     return field;
 }
 
+/* The lists have up to a few characters, so a call of strchr() for each byte would take most of the time. */
+static bool is_among(uint8_t c, const char *list)
+{
+    while (*list && (uint8_t)*list != c)
+        list++;
+    return *list;
+}
+
 struct bytes bytes_take_word(struct bytes *rest, const char *separators)
 {
-    size_t n = strlen(separators), len = 0;
-    while (rest->len && memchr(separators, rest->data[0], n))
+    size_t len = 0;
+    while (rest->len && is_among(rest->data[0], separators))
         *rest = bytes_from(*rest, 1);
-    while (len < rest->len && !memchr(separators, rest->data[len], n))
+    while (len < rest->len && !is_among(rest->data[len], separators))
         len++;
     struct bytes word = bytes_first(*rest, len);
     *rest = bytes_from(*rest, len);

@@ -577,6 +577,7 @@ static void probe_request(struct kv *k, const struct kv_request *q)
 void probe_begin(struct kv *k, struct buf *cold)
 {
     k->rows.cold = cold;
+    k->rows.cold_before = cold ? cold->len : 0;
     k->rows.missed = k->rows.scanned = false;
     k->watches->levels_walked = 0;
 }

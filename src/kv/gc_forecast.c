@@ -3,6 +3,7 @@
 #include "kv/gc_forecast.h"
 
 #include "kv/pin/pins.h"
+#include "kv/probe.h"
 #include "kv/snapshot/keep.h"
 
 #define PLAN_RANGES_MAX 512u
@@ -37,8 +38,7 @@ bool forecast_plan(struct kv *k, struct buf *plan, struct buf *misses)
     const struct dead_range *r = k->dead.unmeasured;
     if (!r || k->rows.err)
         return false;
-    k->rows.cold = misses;
-    k->rows.missed = false;
+    probe_begin(k, misses);
     for (unsigned n = 0; r && n < PLAN_RANGES_MAX; r = r->next, n++) {
         bool frees = frees_rows(k, r);
         frees &= !kv_take_read_error(k);
@@ -50,7 +50,7 @@ bool forecast_plan(struct kv *k, struct buf *plan, struct buf *misses)
         buf_put_le32(plan, r->first_chunk);
         buf_put_le32(plan, frees ? r->end_chunk : r->first_chunk);
     }
-    k->rows.cold = NULL;
+    probe_end(k);
     return true;
 }
 

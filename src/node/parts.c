@@ -42,6 +42,7 @@ static const struct part shard_group_parts[] = {
     PART(precheck_elected, NULL, NULL, NULL, NULL, precheck_step_down, NULL),
     PART(holds_elected, holds_tick, holds_tick, holds_deadline_us, NULL, holds_step_down, holds_release),
     PART(NULL, NULL, NULL, NULL, NULL, hold_gate_step_down, NULL),
+    PART(NULL, NULL, NULL, NULL, NULL, apply_lag_step_down, NULL),
     PART(NULL, duty_cycle_tick, NULL, duty_cycle_deadline_us, NULL, NULL, NULL), /* After backlog. */
     PART(NULL, withhold_tick, NULL, NULL, NULL, NULL, NULL), /* After duty_cycle. */
     PART(NULL, relays_tick, NULL, NULL, NULL, NULL, NULL),

@@ -42,6 +42,7 @@
 #include "node/lock/leases.h"
 #include "node/lock/notices.h"
 #include "node/lock/reaper.h"
+#include "node/log/apply_lag.h"
 #include "node/log/backlog.h"
 #include "node/log/compact.h"
 #include "node/log/relays.h"
@@ -139,6 +140,7 @@ struct replica {
     struct reads reads;
     struct members members;
     struct backlogs backlogs;
+    struct apply_lag apply_lag;
     struct limit_monitor limit_monitor;
     struct silent_owners silent_owners;
     struct avoid_leading avoid_leading;

@@ -354,6 +354,21 @@ static bool probe_skips(const struct overlay *o, const struct overlay_row *r)
     return o->cold && !is_unsaved(o, r) && is_gone(o, r);
 }
 
+/* True if this probe has missed the row before. A probe looks a row up several times, and the table would search all
+ * its files each time. Otherwise the list's end is recorded, where a miss will put the row. */
+static bool has_missed(struct overlay *o, struct bytes key, uint64_t hash)
+{
+    uint16_t *at = &o->cold_at[hash % ARRAY_LEN(o->cold_at)];
+    struct cold_range c;
+    if (*at >= o->cold_before && *at < o->cold->len) {
+        struct reader r = reader_of(bytes_from(buf_bytes(o->cold), *at));
+        if (cold_next(&r, &c) && !c.to.len && bytes_eq(c.from, key))
+            return true;
+    }
+    *at = (uint16_t)o->cold->len;
+    return false;
+}
+
 static bool get_from(struct overlay *o, struct table *t, struct bytes key, struct buf *out)
 {
     uint64_t hash = secret_hash(key);
@@ -370,6 +385,10 @@ static bool get_from(struct overlay *o, struct table *t, struct bytes key, struc
         return false;
     if (row_is_data(key) && memo_get(&o->memo, key, out))
         return out->len;
+    if (o->cold && !row_is_data(key) && has_missed(o, key, hash)) {
+        o->missed = true;
+        return false;
+    }
     enum rgkv_err err = table_row(o, t, key, out);
     if (o->fills_memo && (err ? err == RGKV_NOT_FOUND : out->len > 0))
         memo_put(&o->memo, key, buf_bytes(out));

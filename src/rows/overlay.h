@@ -67,6 +67,8 @@ struct overlay {
     bool has_met_damage;       /* Some read has failed since the start. Members differ in this. */
     struct buf *cold;          /* not NULL: nothing waits for a disk. cold.c */
     bool missed;
+    size_t cold_before;        /* The bytes of `cold` that earlier probes have added. */
+    uint16_t cold_at[1024];    /* By a row's hash: where that row may be in `cold`. */
     bool scanned;              /* while `cold` is set, a scan may give rows that are gone (table.h), … */
     bool scans_cached;        /* … unless this is set: then scans are exact, and could wait */
     struct memo memo;

@@ -1,16 +1,18 @@
-/* rgkvfs del: removes a key, or with --prefix a tree. A tree is scanned page by page, and each page's files are removed
- * in transactions. The directories are removed last, from the bottom up. */
+/* rgkvfs del: removes a key, or with --prefix a tree. A tree is scanned in runs of pages, and each run's files are
+ * removed in transactions. The directories are removed last, from the bottom up. */
 #include "base/quote.h"
 #include "fuse/cli/keys/commands.h"
 #include "fuse/cli/keys/tree.h"
 #include "fuse/cli/keys/call.h"
 
+#define FULL_RUN_PAGES (STORE_TXNS_MAX * TXN_LINES_MAX / SCAN_PAGE_NAMES_MAX)
+
 struct removal {
     struct tree_reader reader;
     struct keys_call *call;
-    struct buf files;        /* The keys of this page's files, each followed by a NUL. */
+    struct buf files;        /* The keys of this run's files, each followed by a NUL. */
     struct buf dirs;         /* The keys of all directories, from the top down, each preceded by a NUL. */
-    size_t earlier_dirs_len; /* The part of `dirs` that earlier pages have added. */
+    size_t earlier_dirs_len; /* The part of `dirs` that earlier runs have added. */
     unsigned batch_max;      /* The maximum number of lines in the next transaction. */
     struct buf room, texts[STORE_TXNS_MAX];
 };
@@ -34,8 +36,9 @@ static int collect(struct tree_reader *r, const struct scan_entry *e)
     return 0;
 }
 
-/* Removes the files of the page. A transaction fails if somebody else has removed one of its files (ENOENT), or if two
- * are hard links to one file (EINVAL). The page is then read again, and the next transaction is half as large. */
+/* Removes the files of the run. A transaction fails if somebody else has removed one of its files (ENOENT), or if two
+ * are hard links to one file (EINVAL). The run is then read again, as one page, and the next transaction is half as
+ * large. */
 static int remove_files(struct tree_reader *r, bool is_last)
 {
     struct removal *d = CONTAINER_OF(r, removal, reader);
@@ -48,13 +51,14 @@ static int remove_files(struct tree_reader *r, bool is_last)
                 keys_put_line(&d->texts[n], "rm", bytes_take_field(&keys, '\0'), "");
         number = keys_commit(d->call, d->texts, n);
         d->batch_max = number ? MAX(lines_max / 2, 1) : MIN(2 * lines_max, TXN_LINES_MAX);
-        r->repeats_page = number == ENOENT || (number == EINVAL && lines_max > 1);
+        r->repeats_run = number == ENOENT || (number == EINVAL && lines_max > 1);
     }
     buf_clear(&d->files);
-    if (r->repeats_page)
+    r->run_pages = number ? 1 : MIN(2 * MAX(r->run_pages, 1), FULL_RUN_PAGES);
+    if (r->repeats_run)
         d->dirs.len = d->earlier_dirs_len;
     d->earlier_dirs_len = d->dirs.len;
-    return r->repeats_page ? 0 : number;
+    return r->repeats_run ? 0 : number;
 }
 
 static int remove_dirs(struct removal *d)
@@ -78,7 +82,7 @@ static int remove_dirs(struct removal *d)
 
 static int remove_tree(struct keys_call *c)
 {
-    struct removal d = {{c->store, c->key, .visit = collect, .end_page = remove_files}, c, .batch_max = TXN_LINES_MAX};
+    struct removal d = {{c->store, c->key, .visit = collect, .end_run = remove_files}, c, .batch_max = TXN_LINES_MAX};
     int number = tree_list(&d.reader);
     if (number == ENOENT && d.reader.revision) /* Somebody else has finished the work. */
         number = 0;

@@ -83,7 +83,7 @@ static int print_entry(struct tree_reader *r, const struct scan_entry *e)
     return 0;
 }
 
-static int end_page(struct tree_reader *r, bool is_last)
+static int end_run(struct tree_reader *r, bool is_last)
 {
     struct export *x = CONTAINER_OF(r, export, reader);
     if (is_last) {
@@ -106,7 +106,7 @@ static int export(struct keys_call *c)
 {
     const struct bytes prefix = bytes_str(c->options[KEYS_PREFIX] ? c->options[KEYS_PREFIX] : "");
     const uint8_t *slash = memrchr(prefix.data, '/', prefix.len);
-    struct export x = {{c->store, .has_values = true, .visit = print_entry, .end_page = end_page}, c};
+    struct export x = {{c->store, .has_values = true, .visit = print_entry, .end_run = end_run}, c};
     struct buf room = {0};
     x.base = bytes_first(prefix, slash ? (size_t)(slash - prefix.data) : 0);
     x.reader.prefix = bytes_from(prefix, slash ? x.base.len + 1 : 0);

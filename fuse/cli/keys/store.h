@@ -11,7 +11,7 @@
 #include "fuse/virtual/txn/line.h"
 #include "fuse/virtual/txn/scan_order.h"
 
-#define STORE_TXNS_MAX 8u
+#define STORE_TXNS_MAX 64u
 
 struct store {
     /* Runs up to STORE_TXNS_MAX transactions, each of whose texts ends with `commit`. They may run in any order, or at

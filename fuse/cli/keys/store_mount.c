@@ -15,10 +15,19 @@
 /* The kernel passes a read of up to this size to the mount as one request, however its buffer is aligned. */
 #define REPLY_BYTES_MAX (252u << 10)
 
+#define LANES 8u
+
+/* The transactions of one call, which the lanes take in turn. */
+struct txn_queue {
+    const struct buf *texts;
+    unsigned n;
+    atomic_uint next;
+};
+
 /* An open `.ctrl/txn`, which runs one transaction at a time. */
 struct lane {
     int fd;
-    struct bytes text;
+    struct txn_queue *queue;
     int number; /* The result. */
     pthread_t thread;
     bool has_thread;
@@ -28,7 +37,7 @@ struct mount_store {
     struct store store;
     struct mount_entry mount;
     struct field snapdir;
-    struct lane lanes[STORE_TXNS_MAX];
+    struct lane lanes[LANES];
     int root_fd, scan_fd; /* All descriptors are -1 until they are needed. */
     mode_t lanes_umask;   /* The mount applies the umask that the process had when it opened a lane. */
     bool owns_volume;
@@ -62,7 +71,7 @@ static void close_fd(int *fd)
 
 static void close_lanes(struct mount_store *m)
 {
-    for (unsigned i = 0; i < STORE_TXNS_MAX; i++)
+    for (unsigned i = 0; i < LANES; i++)
         close_fd(&m->lanes[i].fd);
 }
 
@@ -80,14 +89,26 @@ static int open_lanes(struct mount_store *m, unsigned n)
     return 0;
 }
 
+/* Runs the queue's next transaction. False: none is left. A failure empties the queue. */
+static bool run_next(struct lane *l)
+{
+    const unsigned i = l->queue->next++;
+    if (i >= l->queue->n)
+        return false;
+    for (struct bytes text = buf_bytes(&l->queue->texts[i]); text.len && !l->number;) {
+        const ssize_t n = write(l->fd, text.data, text.len);
+        l->number = n < 0 ? errno : 0;
+        text = bytes_from(text, (size_t)MAX(n, 0));
+    }
+    if (l->number)
+        l->queue->next = l->queue->n;
+    return true;
+}
+
 static void *run_lane(void *lane)
 {
-    struct lane *l = lane;
-    for (l->number = 0; l->text.len && !l->number;) {
-        const ssize_t n = write(l->fd, l->text.data, l->text.len);
-        l->number = n < 0 ? errno : 0;
-        l->text = bytes_from(l->text, (size_t)MAX(n, 0));
-    }
+    while (run_next(lane))
+        continue;
     return NULL;
 }
 
@@ -107,32 +128,34 @@ static int take_refusal(struct mount_store *m, const struct lane *l, int number)
     return number;
 }
 
-/* The first lane runs in the calling thread, which the time limit interrupts. If another lane still waits then, the
- * limit ends the process, with an unknown outcome. That outcome also goes before any other error. */
+/* The first lane runs in the calling thread, and each of its transactions has the time limit. The other lanes get one
+ * more limit to finish, which ends the process, with an unknown outcome. That outcome goes before any other error. */
 static int transact(struct store *s, const struct buf *texts, unsigned n)
 {
     struct mount_store *m = mount_of_store(s);
+    struct txn_queue queue = {texts, n};
+    struct lane *const first = m->lanes, *const end = first + MIN(n, LANES);
     const struct lane *failed = NULL;
     struct patience p;
-    int number = open_lanes(m, n);
+    const int number = open_lanes(m, MIN(n, LANES));
     if (number)
         return number;
-    patience_begin(&p, PATIENCE_CHANGES);
-    for (unsigned i = 0; i < n; i++) {
-        struct lane *l = &m->lanes[i];
-        l->text = buf_bytes(&texts[i]);
-        l->has_thread = i && !pthread_create(&l->thread, NULL, run_lane, l);
+    for (struct lane *l = first; l < end; l++) {
+        *l = (struct lane){l->fd, &queue};
+        l->has_thread = l != first && !pthread_create(&l->thread, NULL, run_lane, l);
     }
-    for (struct lane *l = m->lanes; l < m->lanes + n; l++) {
-        if (l->has_thread)
-            pthread_join(l->thread, NULL);
-        else
-            run_lane(l);
+    for (bool has_run = true; has_run;) {
+        patience_begin(&p, PATIENCE_CHANGES);
+        has_run = run_next(first);
+        for (struct lane *l = first; !has_run && l < end; l++)
+            if (l->has_thread)
+                pthread_join(l->thread, NULL);
+        first->number = patience_end(&p, first->number);
+    }
+    for (const struct lane *l = first; l < end; l++)
         if (l->number && (!failed || l->number == ETIMEDOUT))
             failed = l;
-    }
-    number = patience_end(&p, failed ? failed->number : 0);
-    return failed ? take_refusal(m, failed, number) : 0;
+    return failed ? take_refusal(m, failed, failed->number) : 0;
 }
 
 /* ---- scans ---- */
@@ -290,7 +313,7 @@ int store_open_mount(const char *path, bool follows, struct store **ret_s, struc
     char real[PATH_MAX];
     *s = (struct store){transact, ask, remove_dir, close_store, .names = {m->mount.path, m->snapdir.text}};
     m->root_fd = m->scan_fd = -1;
-    for (unsigned i = 0; i < STORE_TXNS_MAX; i++)
+    for (unsigned i = 0; i < LANES; i++)
         m->lanes[i].fd = -1;
     size_t len = follows ? strlen(path) : parent_len(path);
     patience_begin(&p, PATIENCE_READS);

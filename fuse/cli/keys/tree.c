@@ -60,56 +60,76 @@ int tree_probe(const struct tree_reader *r, uint32_t shard, uint32_t names_max, 
 
 /* ---- pages ---- */
 
-/* Visits the entries of a page, and prepares the request for the next page. `after` stores that request's position. */
-static int visit_page(struct tree_reader *r, struct bytes page, struct scan_request *request, struct buf *after,
-                      bool *ret_has_more)
+/* The request for the next page. */
+struct position {
+    struct scan_request request; /* Its `after` is not set. */
+    struct buf after;
+    bool has_more;
+};
+
+static void position_copy(struct position *to, const struct position *from)
+{
+    to->request = from->request;
+    to->has_more = from->has_more;
+    buf_set(&to->after, buf_bytes(&from->after));
+}
+
+/* Visits the entries of a page, and moves the position behind it. */
+static int visit_page(struct tree_reader *r, struct bytes page, struct position *at)
 {
     struct reader in = reader_of(page);
     const struct scan_page head = scan_page_read(&in);
     struct scan_entry e, last = {0};
     int number = 0;
     r->revision = head.revision;
-    r->repeats_page = false;
     for (; !number && scan_entry_next(&in, &e); last = e) {
         r->skipped_len = 0;
         number = e.err == RGKV_NOT_FOUND ? 0 : r->visit(r, &e);
     }
-    if (!number && !in.ok)
-        return malformed(r->store);
-    if (!number && r->end_page)
-        number = r->end_page(r, !head.has_more);
-    *ret_has_more = head.has_more || r->repeats_page;
-    if (number || r->repeats_page)
-        return number;
-    buf_set(after, r->skipped_len ? bytes_first(last.path, r->skipped_len) : last.path);
-    if (r->skipped_len && after->len + 1 + KEY_COMPONENT_BYTES_MAX <= SCAN_PATH_BYTES_MAX) {
-        buf_put_u8(after, '/');
-        memset(buf_grow(after, KEY_COMPONENT_BYTES_MAX), 0xff, KEY_COMPONENT_BYTES_MAX); /* No name sorts after it. */
+    if (number || !in.ok)
+        return number ?: malformed(r->store);
+    at->has_more = head.has_more;
+    buf_set(&at->after, r->skipped_len ? bytes_first(last.path, r->skipped_len) : last.path);
+    if (r->skipped_len && at->after.len + 1 + KEY_COMPONENT_BYTES_MAX <= SCAN_PATH_BYTES_MAX) {
+        buf_put_u8(&at->after, '/');
+        memset(buf_grow(&at->after, KEY_COMPONENT_BYTES_MAX), 0xff, KEY_COMPONENT_BYTES_MAX); /* No name sorts after. */
     }
-    last.path = buf_bytes(after);
-    scan_request_continue(request, &last);
+    scan_request_continue(&at->request, &last);
     return 0;
+}
+
+/* Reads and visits one page. `room` gets a copy of it, because a renewal of the lease would overwrite the reply. */
+static int next_page(struct tree_reader *r, struct lease *l, struct position *at, struct buf *room)
+{
+    struct bytes data;
+    at->request.after = buf_bytes(&at->after);
+    pthread_mutex_lock(&l->lock);
+    const int number = read_page(r, l->shard, &at->request, &data);
+    buf_set(room, number ? BYTES_EMPTY : data);
+    l->has_ended = number;
+    pthread_mutex_unlock(&l->lock);
+    return number ?: visit_page(r, buf_bytes(room), at);
 }
 
 static int read_pages(struct tree_reader *r, struct lease *l)
 {
-    struct scan_request request = first_request(r, SCAN_PAGE_NAMES_MAX);
-    struct buf page = {0}, after = {0};
-    bool has_more = true;
+    struct position at = {first_request(r, SCAN_PAGE_NAMES_MAX), .has_more = true}, run_start = {0};
+    struct buf room = {0};
     int number = 0;
-    request.snapshot = l->id;
-    while (!number && has_more) {
-        struct bytes data;
-        pthread_mutex_lock(&l->lock);
-        number = read_page(r, l->shard, &request, &data);
-        buf_set(&page, number ? BYTES_EMPTY : data);
-        l->has_ended = number;
-        pthread_mutex_unlock(&l->lock);
-        if (!number)
-            number = visit_page(r, buf_bytes(&page), &request, &after, &has_more);
+    at.request.snapshot = l->id;
+    while (!number && at.has_more) {
+        position_copy(&run_start, &at);
+        r->repeats_run = false;
+        for (unsigned i = 0; !number && at.has_more && i < MAX(r->run_pages, 1); i++)
+            number = next_page(r, l, &at, &room);
+        if (!number && r->end_run)
+            number = r->end_run(r, !at.has_more);
+        if (r->repeats_run)
+            position_copy(&at, &run_start);
     }
-    buf_release(&page);
-    buf_release(&after);
+    buf_release(&room);
+    buf_release(&at.after);
+    buf_release(&run_start.after);
     return number;
 }
 

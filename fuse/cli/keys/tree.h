@@ -11,17 +11,18 @@ struct tree_reader {
     struct bytes prefix; /* Borrowed. Selects the names directly in `key` that begin with it. */
     bool has_values;
 
-    /* Called for each entry, which is valid until the end of its page. Returning an errno stops the scan. */
+    /* Called for each entry, which is valid until the next page is read. Returning an errno stops the scan. */
     int (*visit)(struct tree_reader *r, const struct scan_entry *e);
-    /* Optional. Called after each page, and may use the store. */
-    int (*end_page)(struct tree_reader *r, bool is_last);
+    /* Optional. Called after each *run* of pages, and may use the store. */
+    int (*end_run)(struct tree_reader *r, bool is_last);
+    unsigned run_pages; /* The number of pages in the next run. 0 counts as 1. */
 
     bool is_of_root;   /* The key is the store's root, whose shards are read one after another. */
     uint64_t revision; /* Of the page that is being visited. */
     /* `visit` may set this to the length of a directory in its entry's path. If the page ends with that entry, the rest
      * of the directory is left out. */
     size_t skipped_len;
-    bool repeats_page; /* `end_page` may set this to have the same page read again. */
+    bool repeats_run; /* `end_run` may set this to have the same run read again. */
 };
 
 /* Each returns 0 or an errno, with a sentence in the store's `why`. */

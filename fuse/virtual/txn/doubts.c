@@ -56,10 +56,21 @@ static const char *doubt_about_word(struct bytes word)
     return NULL;
 }
 
+/* True if the line has only bytes that raise no doubt, as most lines of a program do. */
+static bool is_plain(struct bytes line)
+{
+    for (size_t i = 0; i < line.len; i++)
+        if (!isalnum(line.data[i]) && !memchr(" /.-_", line.data[i], 5))
+            return false;
+    return true;
+}
+
 const char *doubt_about_line(struct bytes line)
 {
     struct buf name = {0};
     const char *doubt = NULL;
+    if (is_plain(line))
+        return NULL;
     while (!doubt) {
         struct bytes after = line, word = bytes_take_word(&after, " \t");
         if (word.len && word.data[0] == '#' && has(line, "\r"))

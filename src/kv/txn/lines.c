@@ -25,12 +25,21 @@ struct change {
     size_t xattr_bytes;
 };
 
+/* A name that has an id. */
+struct known_name {
+    uint32_t hash; /* It only saves comparisons. */
+    uint32_t key_at; /* In the check's `name_keys`. */
+    uint16_t key_len;
+    bool in_new_dir;
+};
+
 struct check {
     struct txn_caller caller;
     enum txn_role role;
     struct reservations *reserved;
-    struct buf names; /* Of each name that has an id: u8 in a new directory, le16 length, its key. */
-    unsigned n_changes;
+    struct buf name_keys;
+    unsigned n_names, n_changes;
+    struct known_name names[2 * TXN_LINES_MAX]; /* By id. */
     struct change changes[2 * TXN_LINES_MAX];
 };
 
@@ -184,18 +193,18 @@ static void name_follow_changes(const struct check *c, struct name *n)
 static uint64_t name_id(struct check *c, const struct op *o, const struct name *n)
 {
     struct bytes key = n->in_new_dir ? n->key : n->at->key;
-    uint64_t id = 0;
     if (o->k->format < FORMAT_RECOVERY)
         return n->in_new_dir ? hash64_seeded(key, 1) : hash64(key);
-    for (struct reader r = reader_of(buf_bytes(&c->names)); r.rest.len; id++) {
-        bool in_new_dir = read_u8(&r);
-        if (bytes_eq(read_bytes(&r, read_le16(&r)), key) && in_new_dir == n->in_new_dir)
+    const uint32_t hash = (uint32_t)hash64(key);
+    for (unsigned id = 0; id < c->n_names; id++) {
+        const struct known_name *known = &c->names[id];
+        if (known->hash == hash && known->in_new_dir == n->in_new_dir &&
+            bytes_eq(bytes_first(bytes_from(buf_bytes(&c->name_keys), known->key_at), known->key_len), key))
             return id;
     }
-    buf_put_u8(&c->names, n->in_new_dir);
-    buf_put_le16(&c->names, (uint16_t)key.len);
-    buf_put(&c->names, key);
-    return id;
+    c->names[c->n_names] = (struct known_name){hash, (uint32_t)c->name_keys.len, (uint16_t)key.len, n->in_new_dir};
+    buf_put(&c->name_keys, key);
+    return c->n_names++;
 }
 
 static enum rgkv_err name_find(struct check *c, struct op *o, struct dentry *at, struct bytes key, struct name *n)
@@ -405,19 +414,19 @@ static struct txn_result lines_check(struct check *c, struct kv *k, const struct
 
 struct txn_result txn_check(struct kv *k, const struct kv_request *q, enum txn_role role, struct reservations *reserved)
 {
-    struct check c; /* It is large, and `changes` needs no zeros. */
+    struct check c; /* It is large, and its arrays need no zeros. */
     c.caller = txn_of(q->data).caller;
     c.caller.groups_unknown &= k->format >= FORMAT_RECOVERY;
     c.role = role;
     c.reserved = reserved;
-    c.names = (struct buf){0};
-    c.n_changes = 0;
+    c.name_keys = (struct buf){0};
+    c.n_names = c.n_changes = 0;
     struct txn_result result = lines_check(&c, k, q, false);
     if (!result.err)
         result = lines_check(&c, k, q, true);
     if (!result.err && role != TXN_ALONE && meets_open_rename(k, q->shard, reserved))
         result.err = RGKV_ABORTED;
-    buf_release(&c.names);
+    buf_release(&c.name_keys);
     return result;
 }
 

@@ -258,6 +258,8 @@ void replica_propose_clock(struct node *n, struct replica *r, const struct kv_co
         return;
     r->clock.index = s.last_index + 1;
     r->clock.term = s.term;
+    if (c->kind == KV_CLOCK) /* It collects garbage. */
+        apply_lag_logged(n, r);
 }
 
 void replica_propose_ctrl(struct node *n, struct replica *r, struct ctrl_command *c)

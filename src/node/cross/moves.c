@@ -166,7 +166,7 @@ static void log_clock(struct node *n, struct replica *r, bool wanted)
         c.recovery_id = recovery_ids_sum(&n->view);
         wanted = true;
     }
-    if (wanted || kv_clock_due(r->kv, c.time_us, CLOCK_LATE_US))
+    if (wanted || (kv_clock_due(r->kv, c.time_us, CLOCK_LATE_US) && apply_lag_admits(n, r)))
         replica_propose_clock(n, r, &c);
 }
 

@@ -3,14 +3,12 @@
 #define RGKV_NODE_TXNS_H
 
 #include "node/core/pending.h"
-#include "node/cross/txn_pace.h"
 
 struct txns {
     struct txn_job *jobs; /* One for each struct kv_txn of the group. */
     unsigned n, cap;
     struct pending_list held_replies;
     uint64_t commits_held_until_us;
-    struct txn_pace pace;
 };
 
 struct txn_request { /* A client's KV_TXN. */

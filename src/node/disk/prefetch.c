@@ -94,15 +94,19 @@ static bool awaits_mend(struct node *n, struct replica *r, struct prefetch_wait 
 
 /* ---- entries ---- */
 
-/* The prefetch ignores the effects of earlier queued entries, so it may read too much or too little. */
+/* Adds the misses of the entries that follow, up to a large transaction: each miss would probe all of its lines again.
+ * The prefetch ignores the effects of earlier queued entries, so it may read too much or too little. */
 static void add_following(struct node *n, struct replica *r, const struct raft_entry *entries, unsigned count)
 {
     struct prefetch_list *list = r->prefetch.queues[PREFETCH_ENTRIES].lists;
     for (unsigned i = 0; i < MIN(count, AHEAD_MAX) && !is_full(list, PREFETCH_ENTRIES); i++) {
         struct kv_command c;
         arena_reset(&n->arena);
-        if (entries[i].kind == RAFT_COMMAND && !kv_command_decode(blob_bytes(entries[i].payload), &n->arena, &c))
-            kv_is_cached(r->kv, &c, 0, &list->rows);
+        if (entries[i].kind != RAFT_COMMAND || kv_command_decode(blob_bytes(entries[i].payload), &n->arena, &c))
+            continue;
+        if (c.kind == KV_REQUEST && txn_is_large(&c.request))
+            return;
+        kv_is_cached(r->kv, &c, 0, &list->rows);
     }
 }
 

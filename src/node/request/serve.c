@@ -36,7 +36,8 @@ static enum rgkv_err queue_read(struct node *n, struct replica *r, uint64_t conn
 static enum rgkv_err propose_checked(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,
                                      const struct kv_request *q)
 {
-    if (txns_would_stall(n, r, q) || !txn_pace_admits(n, r, q))
+    const bool is_slow = txn_is_large(q);
+    if (txns_would_stall(n, r, q) || (is_slow && !apply_lag_admits(n, r)))
         return RGKV_BUSY;
     if (kv_upload_waits(r->kv, q, replica_time_us(n, r)))
         return RGKV_MOVING;
@@ -47,9 +48,12 @@ static enum rgkv_err propose_checked(struct node *n, struct replica *r, uint64_t
     if (MUTANT(answer_uncommitted))
         serve_kv_reply(n, conn, request_id, &(struct kv_reply){0});
     err = replica_propose(n, r, kv_command_encode(&c), conn, request_id);
-    if (!err)
-        metrics_count_write(n, q);
-    return err;
+    if (err)
+        return err;
+    metrics_count_write(n, q);
+    if (is_slow)
+        apply_lag_logged(n, r);
+    return RGKV_OK;
 }
 
 static enum rgkv_err propose(struct node *n, struct replica *r, uint64_t conn, uint64_t request_id,

@@ -137,6 +137,28 @@ static void a_cold_scan_leaves_small_rows_in_memory(void **state)
     buf_release(&row);
 }
 
+static void a_probe_lists_each_missed_row_once(void **state)
+{
+    struct buf row = {0};
+    struct cold_range c;
+    table_free(table); /* An opened table has nothing in its cache. */
+    assert_int_equal(table_rocks_open(in_store_dir("t"), shared, &table, NULL), RGKV_OK);
+    overlay.table = table;
+    for (unsigned probe = 0; probe < 2; probe++) {
+        overlay.cold_before = misses.len;
+        for (unsigned lookup = 0; lookup < 3; lookup++) {
+            struct rowkey hot = row_meta(0, bytes_str("hot"));
+            overlay.missed = false;
+            assert_false(overlay_get(&overlay, rowkey_bytes(&hot), &row));
+            assert_true(overlay.missed);
+        }
+        struct reader added = reader_of(bytes_from(buf_bytes(&misses), overlay.cold_before));
+        assert_true(cold_next(&added, &c));
+        assert_false(cold_next(&added, &c));
+    }
+    buf_release(&row);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -146,6 +168,7 @@ int main(void)
         TEST(a_scan_for_one_row_reads_no_neighbour),
         TEST(a_scan_that_needs_more_than_its_one_row_gets_them_by_one_more_prefetch),
         TEST(a_cold_scan_leaves_small_rows_in_memory),
+        TEST(a_probe_lists_each_missed_row_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
