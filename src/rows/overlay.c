@@ -272,6 +272,7 @@ void overlay_release(struct overlay *o)
     ranges_clear(&o->past);
     mem_free(o->past.ranges);
     gaps_clear(&o->gaps);
+    buf_release(&o->removed_from);
     memory_leave(o);
     *o = (struct overlay){0};
 }
@@ -340,6 +341,17 @@ static void row_keep(struct overlay *o, struct bytes key, uint64_t hash, struct 
 bool overlay_hides(const struct overlay *o, struct bytes key)
 {
     return ranges_hide(&o->top.gone, key, 0) || (ranges_hide(&o->under.gone, key, 0) && !MUTANT(saving_unread));
+}
+
+bool overlay_knows(const struct overlay *o, struct bytes key)
+{
+    return *row_at(o, key, secret_hash(key)) || overlay_hides(o, key);
+}
+
+void overlay_cache(struct overlay *o, struct bytes key, const struct bytes *value)
+{
+    if (!overlay_knows(o, key))
+        row_keep(o, key, secret_hash(key), value ? *value : BYTES_EMPTY, value != NULL);
 }
 
 static bool is_unseen(const struct overlay *o, const struct overlay_row *r)

@@ -92,6 +92,7 @@ struct overlay {
     unsigned swept;
     uint64_t changes;          /* how often a row came or went: tells a scan that its place may have moved */
     struct gaps gaps;
+    struct buf removed_from;   /* The first key of the last names that were preloaded for their removal (preload.h). */
     uint64_t memos_gone;       /* memos up to this number are forgotten */
     struct overlay_journal *journal; /* or NULL */
 };
@@ -129,6 +130,11 @@ void overlay_journal_end(struct overlay *o);
 void overlay_freeze(struct overlay *o);                  /* nothing is frozen yet */
 MUST_USE enum rgkv_err overlay_layer_write(const struct overlay_layer *l, struct table *t); /* on any thread; the layer does not change */
 void overlay_written(struct overlay *o, enum rgkv_err err); /* how the write of what is frozen ended; NO_SPACE, PENDING: it is still frozen */
+
+/* For preload.c. */
+bool overlay_knows(const struct overlay *o, struct bytes key); /* True if a lookup would not ask the table. */
+/* Caches what an exact scan has just found, unless the overlay knows the row. `value` is NULL if there is no row. */
+void overlay_cache(struct overlay *o, struct bytes key, const struct bytes *value);
 
 /* For scan.c. */
 bool overlay_has(const struct overlay *o, const struct overlay_row *r); /* it is not deleted */

@@ -106,6 +106,7 @@
  *   upload          le64 client, last used, pieces, sum of their hashes, then as meta
  *   shared         le32 count. If snapshots need the rows, then le64 latest revision at which a sharer ended, le64 base and size of the value that wrote them
  *   snapshot       le64 revision, le64 bytes on its hold list; if it was taken with FORMAT_LARGE, then u8 1. For id 0: le64 lowest id that was not lost, le64 0
+ *                  A leased one (FORMAT_KEYS) continues with le64 end of the lease, and le64 holder unless that is 0
  *                  Empty: it has left the shard out (FORMAT_ROLLBACK)
  *   cell           le64 rev of the old row's key
  *   old            le32 length, the meta row, then the file's xattr row if it had one

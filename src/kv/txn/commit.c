@@ -7,6 +7,7 @@
 #include "kv/txn/commit.h"
 
 #include "base/mutant.h"
+#include "kv/txn/preload.h"
 
 #define UNDECIDED_MAX 64u /* Parts of one shard that hold lines and names. */
 #define PARTS_MAX 1024u   /* With the decided ones, which stay while a participant is down. */
@@ -309,6 +310,8 @@ bool txn_probe(struct kv *k, const struct kv_request *q, struct kv_request *ret_
         return false;
     if (q->op == KV_TXN) {
         row_get(k, row_session(q->shard, q->client));
+        if (!txn_preload(k, q))
+            return false;
         check_probe(k, q, role_of(q));
         *ret_txn = *q;
         return true;

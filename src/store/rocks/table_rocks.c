@@ -92,7 +92,8 @@ static rocksdb_options_t *with_named_options(rocksdb_options_t *base)
 {
     char *text = NULL;
     rocksdb_options_t *o = rocksdb_options_create();
-    const char *named = "block_based_table_factory={index_shortening=kNoShortening};"
+    const char *named = "block_based_table_factory={index_shortening=kNoShortening;"
+                        "metadata_cache_options={top_level_index_pinning=kFlushedAndSimilar}};"
                         "ttl=0;periodic_compaction_seconds=0";
     rocksdb_get_options_from_string(base, named, o, &text);
     ASSERT(!text);

@@ -3,6 +3,7 @@
 
 #include "kv/fs/fs.h"
 #include "kv/lock/protocol.h"
+#include "kv/txn/txn.h"
 #include "rows/cold.h"
 
 static struct table_ops ops;
@@ -124,6 +125,61 @@ static void a_write_in_place_does_not_read_the_old_versions_of_its_chunk(void **
     c.request.n_ranges = 1;
     assert_false(kv_is_cached(r->kv, &c, 0, &cold));
     assert_in_range(rows_warmed(r, &cold), CHUNK_ROWS_MAX, CHUNK_ROWS_MAX + 2);
+    rig_free(r);
+}
+
+/* Returns a transaction that removes the names from `first` on. It borrows from `data`. */
+static struct kv_request removal_of(unsigned first, unsigned n, struct buf *data)
+{
+    buf_clear(data);
+    txn_caller_put(data, &(struct txn_caller){0});
+    for (unsigned i = first; i < first + n; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "%04u", i);
+        txn_line_put(data, &(struct txn_line){.verb = TXN_REMOVE, .number = i + 1, .key = bytes_str(name)});
+    }
+    return (struct kv_request){.op = KV_TXN, .data = buf_bytes(data)};
+}
+
+static unsigned names_looked_up;
+static enum rgkv_err counting_get(struct table *t, struct bytes key, struct buf *out)
+{
+    names_looked_up += key.data[2] == ROW_META;
+    return plain_ops->get_now(t, key, out);
+}
+
+static void a_transaction_on_neighbouring_names_scans_them(void **state)
+{
+    struct rig *r = with_names(200);
+    struct buf cold = {0}, data = {0};
+    const struct kv_command c = {.kind = KV_REQUEST, .request = removal_of(50, 100, &data)};
+    rig_reopen(r);
+    ops.get_now = counting_get;
+    table_mem_cold(r->table, 1);
+    assert_false(kv_is_cached(r->kv, &c, 0, &cold));
+    assert_int_equal(rows_warmed(r, &cold), 100);
+    table_mem_cold(r->table, 0);
+    assert_true(kv_is_cached(r->kv, &c, 1, &cold));
+    assert_int_equal(names_looked_up, 0);
+    buf_release(&data);
+    rig_free(r);
+}
+
+static void a_listing_after_many_removals_steps_over_only_the_last_ones(void **state)
+{
+    struct rig *r = with_names(1001);
+    struct buf cold = {0}, data = {0};
+    r->alone = true; /* A save would take the removed names out of the test's table. */
+    for (unsigned first = 0; first < 1000; first += 100) {
+        const struct kv_command c = {.kind = KV_REQUEST, .request = removal_of(first, 100, &data)};
+        assert_true(kv_is_cached(r->kv, &c, 0, &cold));
+        assert_int_equal(rig_do(r, c.request), RGKV_OK);
+    }
+    ops.iter_next = counting_next;
+    rows_read = 0;
+    assert_int_equal(list_now(r, 0, &cold), RGKV_OK);
+    assert_in_range(rows_read, 1, 2 * 101);
+    buf_release(&data);
     rig_free(r);
 }
 
@@ -411,6 +467,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_collection_prefetches_few_large_files),
         cmocka_unit_test(a_listing_has_no_name_that_a_range_deletion_took),
+        cmocka_unit_test(a_transaction_on_neighbouring_names_scans_them),
+        cmocka_unit_test(a_listing_after_many_removals_steps_over_only_the_last_ones),
         cmocka_unit_test(a_few_names_of_a_large_directory_read_a_few_rows),
         cmocka_unit_test(a_name_in_memory_does_not_hide_missed_names_before_it),
         cmocka_unit_test(a_write_in_place_does_not_read_the_old_versions_of_its_chunk),

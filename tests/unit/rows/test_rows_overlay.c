@@ -5,7 +5,7 @@
 #include <stdio.h>
 
 #include "base/prng.h"
-#include "rows/scan.h"
+#include "rows/preload.h"
 #include "store/table_mem.h"
 
 enum { KEYS = 64, DATA = 32 }; /* the first ones are of a kind that is not kept when it is saved */
@@ -18,7 +18,7 @@ struct model {
     struct row_memory memory;
     struct prng prng;
     int rows[KEYS]; /* -1: none */
-    unsigned saves;
+    unsigned saves, preloads;
     bool saving;
     struct buf out;
 };
@@ -49,7 +49,7 @@ static void end(struct model *m)
 static void put(struct model *m, unsigned i, size_t len)
 {
     char text[16];
-    m->rows[i] = (int)prng_between(&m->prng, 0, 255);
+    m->rows[i] = (int)prng_between(&m->prng, 0, 254);
     memset(overlay_put(&m->overlay, key_of(i, text), len), m->rows[i], len);
 }
 
@@ -128,6 +128,40 @@ static bool listing_waits(struct model *m, unsigned every)
     return m->overlay.missed;
 }
 
+static struct table *all_names; /* It has every name, with a value that the model never puts. */
+static struct table_iter *iter_with_deleted_rows(struct table *t, struct bytes from, struct bytes to)
+{
+    return table_iter(all_names, NULL, from, to);
+}
+
+/* Preloads most of the names. Its dry scan may miss, or find rows that a range deletion has taken. */
+static void preload(struct model *m)
+{
+    char texts[KEYS][16];
+    struct bytes names[KEYS];
+    unsigned n = 0;
+    for (unsigned i = DATA; i < KEYS; i++)
+        if (i == DATA + 3 || prng_chance(&m->prng, 7, 8))
+            names[n++] = bytes_from(key_of(i, texts[i]), DIR_BYTES);
+    const struct table_ops *plain_ops = m->table->ops;
+    struct table_ops ops = *plain_ops;
+    if (prng_chance(&m->prng, 1, 2))
+        ops.iter_now = iter_with_deleted_rows;
+    m->table->ops = &ops;
+    table_mem_cold(m->table, (unsigned)prng_below(&m->prng, 40));
+    buf_clear(&m->out);
+    m->overlay.cold = &m->out;
+    m->overlay.missed = false;
+    preload_note_removal(&m->overlay, &dir, names[prng_below(&m->prng, n)]);
+    assert_false(m->overlay.missed || m->out.len);
+    const unsigned rows_before = m->overlay.n_rows;
+    const bool is_cached = preload_names(&m->overlay, &dir, names, n);
+    assert_int_equal(is_cached, !m->overlay.missed);
+    m->preloads += m->overlay.n_rows > rows_before;
+    m->overlay.cold = NULL;
+    m->table->ops = plain_ops;
+}
+
 /* Begun in one step and ended in a later one. */
 static void save_step(struct model *m)
 {
@@ -142,7 +176,7 @@ static void save_step(struct model *m)
 static void step(struct model *m)
 {
     unsigned i = (unsigned)prng_between(&m->prng, 0, KEYS - 1), j = (unsigned)prng_between(&m->prng, i, KEYS - 1);
-    switch (prng_between(&m->prng, 0, 11)) {
+    switch (prng_between(&m->prng, 0, 12)) {
     case 0:
     case 1:
     case 2:
@@ -165,6 +199,9 @@ static void step(struct model *m)
     case 8:
         listing_waits(m, 1 + j % 8);
         break;
+    case 9:
+        preload(m);
+        break;
     default:
         check_row(m, i);
         break;
@@ -173,6 +210,13 @@ static void step(struct model *m)
 
 static void what_is_read_is_what_was_changed_last(void **state)
 {
+    unsigned preloads = 0;
+    all_names = table_mem_new();
+    for (unsigned i = DATA; i < KEYS; i++) {
+        char text[16];
+        const struct table_change c = {TABLE_PUT, key_of(i, text), bytes_str("\xff")};
+        assert_int_equal(table_write(all_names, &c, 1), RGKV_OK);
+    }
     for (uint64_t seed = 1; seed <= 300; seed++) {
         struct model m;
         begin(&m, seed, seed & 1 ? 2000 : 1 << 20); /* with room for ten rows, or for all */
@@ -181,8 +225,11 @@ static void what_is_read_is_what_was_changed_last(void **state)
         for (unsigned i = 0; i < KEYS; i++)
             check_row(&m, i);
         assert_true(m.saves > 10);
+        preloads += m.preloads;
         end(&m);
     }
+    assert_true(preloads > 300);
+    table_free(all_names);
 }
 
 static enum rgkv_err write_all(struct overlay *o)
