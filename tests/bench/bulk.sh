@@ -11,7 +11,7 @@
 . "$top_srcdir/tests/bench/peers-lib.sh" || exit 1
 over_tcp
 keys=${1:-100000} rounds=${2:-3} per_directory=${3:-$keys}
-limit $((200 + rounds * keys / 1000))
+limit $((200 + rounds * (100 + keys / 1000)))
 
 export ETCD_MAX_TXN_OPS=5000 ETCDCTL_API=3
 has_etcd=
@@ -59,6 +59,8 @@ rgkvfs_round() {
     has_all "$(grep -c '"value"' "$work/out")"
     timed "rgkvfs del --prefix" "$rgkvfs" del --prefix "$m/app"
     [ ! -e "$m/app" ] || die "the keys are still there"
+    # The removed files are collected after a minute. Like etcd's compaction, that must not slow down the next round.
+    [ $((round + 1)) = "$rounds" ] || sleep $((70 + keys / 10000))
 }
 
 rows=()
