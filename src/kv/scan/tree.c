@@ -14,6 +14,10 @@
 #include "kv/txn/reserve.h"
 #include "kv/txn/modes.h"
 
+/* A page ends at its first entry after so many listings. Opening one takes as long as dozens of names, and a directory
+ * needs two: its own, and a new one of its parent. Many small directories would keep a node from its heartbeats. */
+#define PAGE_LISTINGS 64u
+
 struct walk {
     struct op *op;
     struct scan_request request;
@@ -24,6 +28,7 @@ struct walk {
     struct buf *out;
     size_t out_bytes_max;
     unsigned n_entries, names_max;
+    unsigned n_listings;
     unsigned n_newer; /* The names that were skipped, because they are newer than the snapshot. */
     bool is_full;     /* The page has ended, and the scan has not. */
 };
@@ -90,7 +95,7 @@ static void add_entry(struct walk *w, struct scan_entry e)
 {
     e.path = buf_bytes(&w->path);
     scan_entry_put(w->out, &e);
-    w->is_full = ++w->n_entries == w->names_max || !data_room(w);
+    w->is_full = ++w->n_entries == w->names_max || w->n_listings >= PAGE_LISTINGS || !data_room(w);
 }
 
 static void add_file(struct walk *w, const struct kv_attr *parent, enum rgkv_err err, uint64_t offset)
@@ -225,6 +230,7 @@ static bool visit_files(struct walk *w, const struct directory *d, struct buf *n
     struct snapshot_names *names = snapshot_names_open(&w->view, buf_bytes(&d->prefix), buf_bytes(name));
     struct bytes next;
     bool exists, is_dir = false;
+    w->n_listings++;
     while (!w->is_full && !is_dir && snapshot_names_next(names, &next, &exists, &w->at) &&
            bytes_starts(next, d->name_prefix)) {
         buf_set(name, next);

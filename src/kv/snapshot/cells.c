@@ -101,13 +101,15 @@ static struct rowkey key_after(const struct rowkey *dir, struct cell c, struct b
 }
 
 /* Returns a bit for each level whose cell has a name behind `after`. Most levels have no row in the directory, and the
- * row that a seek finds shows the next level that has one. After a miss each level goes on the miss list. */
+ * row that a seek finds shows the next level that has one. After a miss in these rows, each level goes on the miss list. */
 static uint64_t levels_with_names(const struct snapshot_view *v, const struct rowkey *dir, struct bytes after)
 {
     struct overlay *rows = &v->k->rows;
     struct rowkey cells = *dir;
     struct listing l;
     uint64_t levels = 0;
+    const bool missed_before = rows->missed;
+    rows->missed = false;
     cells.data[2] = ROW_CELL;
     listing_open(&l, rows, &cells, rowkey_bytes(&cells), 1);
     bool has_row = listing_next(&l);
@@ -121,6 +123,7 @@ static uint64_t levels_with_names(const struct snapshot_view *v, const struct ro
             levels |= 1ull << level;
     }
     listing_close(&l);
+    rows->missed |= missed_before;
     return levels;
 }
 

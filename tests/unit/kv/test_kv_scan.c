@@ -625,6 +625,48 @@ static unsigned count_new_names(struct rig *r, uint64_t within, struct bytes key
     return n;
 }
 
+static const struct table_ops *plain_ops;
+static unsigned n_iterators;
+static struct table_iter *counted_iter_now(struct table *t, struct bytes from, struct bytes to)
+{
+    n_iterators++;
+    return plain_ops->iter_now(t, from, to);
+}
+
+/* Only the disk has the names of the directories below the top one, whose own names are in memory. */
+static enum rgkv_err miss_small_files(const struct table *t, struct bytes key, bool may_wait)
+{
+    return !may_wait && key.data[2] == ROW_META && key.data[key.len - 1] == 'f' ? RGKV_PENDING : RGKV_OK;
+}
+
+static void a_page_of_many_small_directories_opens_few_iterators(void **state)
+{
+    struct rig *r = *state;
+    make_dir(r, "top");
+    for (unsigned i = 0; i < SCAN_PAGE_NAMES_MAX; i++) {
+        char key[PATH_BYTES];
+        (void)snprintf(key, sizeof key, "top/%04u", i);
+        make_dir(r, key);
+        (void)snprintf(key, sizeof key, "top/%04u/f", i);
+        assert_int_equal(put(r, key, "value"), RGKV_OK);
+    }
+    assert_int_equal(lease(r, SNAPSHOT_LEASE_TAKE, ID), RGKV_OK);
+    rig_save(r);
+    plain_ops = r->table->ops;
+    struct table_ops ops = *plain_ops;
+    ops.iter_now = counted_iter_now;
+    r->table->ops = &ops;
+    for (unsigned is_cold = 0; is_cold < 2; is_cold++) {
+        table_mem_before_read(r->table, is_cold ? miss_small_files : NULL);
+        gaps_clear(&r->kv->rows.gaps);
+        n_iterators = 0;
+        assert_int_equal(scan(r, "top", (struct scan_request){.snapshot = ID}), RGKV_OK);
+        assert_true(page_has(r, "0020/f"));
+        assert_in_range(n_iterators, 40, 200);
+    }
+    r->table->ops = plain_ops;
+}
+
 static void add_new_names(struct rig *r, unsigned n)
 {
     for (unsigned i = 0; i < n; i++) {
@@ -679,6 +721,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scans_equal_the_model_and_leases_leave_no_rows),
         TEST(a_shard_has_a_limited_number_of_leases),
+        TEST(a_page_of_many_small_directories_opens_few_iterators),
         TEST(a_holder_at_its_limit_locks_out_no_other),
         TEST(the_two_kinds_of_snapshots_cannot_name_each_other),
         TEST(an_id_that_is_taken_again_at_once_leaves_no_rows),
