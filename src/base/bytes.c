@@ -32,7 +32,7 @@ struct bytes bytes_take_field(struct bytes *rest, char end)
     return field;
 }
 
-/* The lists have up to a few characters, so a call of strchr() for each byte would take most of the time. */
+/* True if `list` contains `c`. The lists are so short that this loop is faster than strchr(). */
 static bool is_among(uint8_t c, const char *list)
 {
     while (*list && (uint8_t)*list != c)

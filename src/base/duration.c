@@ -144,6 +144,6 @@ const char *duration_hint(const char *text)
     for (uint64_t us = 0; !cause && rest.len;)
         cause = take_term(&rest, BARE_REFUSED, &us);
     if (cause && !strcmp(cause, HAS_COMMA))
-        return "; this time " HAS_COMMA;
+        return "; the value " HAS_COMMA;
     return cause && !strcmp(cause, AMBIGUOUS) ? "; the unit " AMBIGUOUS : "";
 }

@@ -366,8 +366,8 @@ static bool probe_skips(const struct overlay *o, const struct overlay_row *r)
     return o->cold && !is_unsaved(o, r) && is_gone(o, r);
 }
 
-/* True if this probe has missed the row before. A probe looks a row up several times, and the table would search all
- * its files each time. Otherwise the list's end is recorded, where a miss will put the row. */
+/* True if this probe has already put the row on the miss list. Otherwise records the offset at which a miss would add
+ * the row. A probe looks a row up several times, and each lookup would search all files of the table. */
 static bool has_missed(struct overlay *o, struct bytes key, uint64_t hash)
 {
     uint16_t *at = &o->cold_at[hash % ARRAY_LEN(o->cold_at)];

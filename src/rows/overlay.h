@@ -68,7 +68,7 @@ struct overlay {
     struct buf *cold;          /* not NULL: nothing waits for a disk. cold.c */
     bool missed;
     size_t cold_before;        /* The bytes of `cold` that earlier probes have added. */
-    uint16_t cold_at[1024];    /* By a row's hash: where that row may be in `cold`. */
+    uint16_t cold_at[1024];    /* Offsets in `cold`, by a row's hash. They may be stale, so has_missed() checks them. */
     bool scanned;              /* while `cold` is set, a scan may give rows that are gone (table.h), … */
     bool scans_cached;        /* … unless this is set: then scans are exact, and could wait */
     struct memo memo;
@@ -92,7 +92,7 @@ struct overlay {
     unsigned swept;
     uint64_t changes;          /* how often a row came or went: tells a scan that its place may have moved */
     struct gaps gaps;
-    struct buf removed_from;   /* The first key of the last names that were preloaded for their removal (preload.h). */
+    struct buf removed_from;   /* The first key of the run that preload_note_removal() saw last. */
     uint64_t memos_gone;       /* memos up to this number are forgotten */
     struct overlay_journal *journal; /* or NULL */
 };
@@ -132,7 +132,8 @@ MUST_USE enum rgkv_err overlay_layer_write(const struct overlay_layer *l, struct
 void overlay_written(struct overlay *o, enum rgkv_err err); /* how the write of what is frozen ended; NO_SPACE, PENDING: it is still frozen */
 
 /* For preload.c. */
-bool overlay_knows(const struct overlay *o, struct bytes key); /* True if a lookup would not ask the table. */
+/* True if the overlay has an entry for the key, or a deleted range hides the key. */
+bool overlay_knows(const struct overlay *o, struct bytes key);
 /* Caches what an exact scan has just found, unless the overlay knows the row. `value` is NULL if there is no row. */
 void overlay_cache(struct overlay *o, struct bytes key, const struct bytes *value);
 

@@ -1,6 +1,6 @@
 #include "rows/preload.h"
 
-#define ROWS_PER_NAME 3u /* The scan ends after so many rows for each name. */
+#define ROWS_PER_NAME 3u /* The scan gives up after this number of rows per requested name. */
 
 static struct bytes key_of(const struct rowkey *dir, struct bytes name, struct rowkey *room)
 {
@@ -31,7 +31,8 @@ static void scan_names(struct overlay *o, const struct rowkey *dir, const struct
     listing_close(&l);
 }
 
-/* Like a read (kv/cold.c), it finds its misses by a dry scan, which may return deleted rows. */
+/* Scans twice, as kv_read_now() does. The dry scan finds the cache misses, but may return deleted rows. If nothing was
+ * missed, an exact scan caches the rows. */
 bool preload_names(struct overlay *o, const struct rowkey *dir, const struct bytes *names, unsigned n)
 {
     struct rowkey room;
@@ -52,7 +53,8 @@ bool preload_names(struct overlay *o, const struct rowkey *dir, const struct byt
     return is_cached;
 }
 
-/* Lists the directory from this key up to its next name, as far as the rows are in memory. */
+/* Records the gap that begins at `from`, as a side effect of listing up to the next existing name. Gives up at a cache
+ * miss. */
 static void record_gap(struct overlay *o, struct bytes from)
 {
     const uint8_t *name = (const uint8_t *)memrchr(from.data, 0, from.len) + 1;

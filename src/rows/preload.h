@@ -13,9 +13,9 @@
  * does so if they lie far apart. Only a probe may call this. False: the scan has put its range on the miss list. */
 bool preload_names(struct overlay *o, const struct rowkey *dir, const struct bytes *names, unsigned n);
 
-/* Tells that a run of names from this one on is about to be removed, and records the gap (gaps.h) that the previous
- * such run has left. Otherwise the rmdir after a million removals would step over them all at once, and the node would
- * miss its heartbeats. Only a probe may call this. It adds nothing to the miss list. */
+/* Notes that a run of names, beginning with `first_name`, is about to be removed, and records the gap (gaps.h) that the
+ * previous run has left. Otherwise the rmdir after a million removals would step over them all at once, and the node
+ * would miss its heartbeats. Only a probe may call this. It adds nothing to the miss list. */
 void preload_note_removal(struct overlay *o, const struct rowkey *dir, struct bytes first_name);
 
 #endif

@@ -37,8 +37,8 @@ static int collect(struct tree_reader *r, const struct scan_entry *e)
 }
 
 /* Removes the files of the run. A transaction fails if somebody else has removed one of its files (ENOENT), or if two
- * are hard links to one file (EINVAL). The run is then read again, as one page, and the next transaction is half as
- * large. */
+ * are hard links to one file (EINVAL). The scan then restarts at the beginning of the run, with a run of one page and a
+ * transaction half as large. */
 static int remove_files(struct tree_reader *r, bool is_last)
 {
     struct removal *d = CONTAINER_OF(r, removal, reader);

@@ -128,8 +128,9 @@ static int take_refusal(struct mount_store *m, const struct lane *l, int number)
     return number;
 }
 
-/* The first lane runs in the calling thread, and each of its transactions has the time limit. The other lanes get one
- * more limit to finish, which ends the process, with an unknown outcome. That outcome goes before any other error. */
+/* Runs the transactions on up to LANES lanes. The first lane runs in the calling thread, with a time limit for each
+ * transaction. Its last limit also covers the wait for the other lanes; if they outlast it, the process exits and
+ * reports an unknown outcome. Among the lanes' errors, ETIMEDOUT (outcome unknown) has priority. */
 static int transact(struct store *s, const struct buf *texts, unsigned n)
 {
     struct mount_store *m = mount_of_store(s);
@@ -137,6 +138,7 @@ static int transact(struct store *s, const struct buf *texts, unsigned n)
     struct lane *const first = m->lanes, *const end = first + MIN(n, LANES);
     const struct lane *failed = NULL;
     struct patience p;
+    ASSERT(n);
     const int number = open_lanes(m, MIN(n, LANES));
     if (number)
         return number;
@@ -144,10 +146,10 @@ static int transact(struct store *s, const struct buf *texts, unsigned n)
         *l = (struct lane){l->fd, &queue};
         l->has_thread = l != first && !pthread_create(&l->thread, NULL, run_lane, l);
     }
-    for (bool has_run = true; has_run;) {
+    for (bool goes_on = true; goes_on;) {
         patience_begin(&p, PATIENCE_CHANGES);
-        has_run = run_next(first);
-        for (struct lane *l = first; !has_run && l < end; l++)
+        goes_on = run_next(first) && !first->number;
+        for (struct lane *l = first; !goes_on && l < end; l++)
             if (l->has_thread)
                 pthread_join(l->thread, NULL);
         first->number = patience_end(&p, first->number);

@@ -62,7 +62,7 @@ int tree_probe(const struct tree_reader *r, uint32_t shard, uint32_t names_max, 
 
 /* The request for the next page. */
 struct position {
-    struct scan_request request; /* Its `after` is not set. */
+    struct scan_request request; /* Its `after` may dangle: next_page() sets it from the buffer below. */
     struct buf after;
     bool has_more;
 };
@@ -178,7 +178,9 @@ static int read_under_lease(struct tree_reader *r, struct lease *l)
     l->id = clock_random() | LEASED_SNAPSHOT_BIT;
     int number = send_lease(l, SNAPSHOT_LEASE_TAKE);
     if (number == ENOLCK)
-        return STORE_FAIL(r->store, EHOSTDOWN, "%u exports are running in this shard. Try again", LEASED_SNAPSHOTS_MAX);
+        return STORE_FAIL(r->store, EHOSTDOWN,
+                          "this credential has reached its limit of %u exports at once in this shard. Try again",
+                          LEASED_SNAPSHOTS_MAX);
     if (number)
         return number;
     if ((number = pthread_create(&renewer, NULL, renew, l)))

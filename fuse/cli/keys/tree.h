@@ -13,7 +13,7 @@ struct tree_reader {
 
     /* Called for each entry, which is valid until the next page is read. Returning an errno stops the scan. */
     int (*visit)(struct tree_reader *r, const struct scan_entry *e);
-    /* Optional. Called after each *run* of pages, and may use the store. */
+    /* Optional. Called after each *run*, which is `run_pages` pages in a row. It may use the store. */
     int (*end_run)(struct tree_reader *r, bool is_last);
     unsigned run_pages; /* The number of pages in the next run. 0 counts as 1. */
 
@@ -22,7 +22,7 @@ struct tree_reader {
     /* `visit` may set this to the length of a directory in its entry's path. If the page ends with that entry, the rest
      * of the directory is left out. */
     size_t skipped_len;
-    bool repeats_run; /* `end_run` may set this to have the same run read again. */
+    bool repeats_run; /* `end_run` may set this to restart the scan at the beginning of the run. */
 };
 
 /* Each returns 0 or an errno, with a sentence in the store's `why`. */

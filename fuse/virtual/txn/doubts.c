@@ -60,7 +60,7 @@ static const char *doubt_about_word(struct bytes word)
 static bool is_plain(struct bytes line)
 {
     for (size_t i = 0; i < line.len; i++)
-        if (!isalnum(line.data[i]) && !memchr(" /.-_", line.data[i], 5))
+        if (!isalnum(line.data[i]) && (!line.data[i] || !strchr(" /.-_", line.data[i])))
             return false;
     return true;
 }

@@ -14,8 +14,9 @@
 #include "kv/txn/reserve.h"
 #include "kv/txn/modes.h"
 
-/* A page ends at its first entry after so many listings. Opening one takes as long as dozens of names, and a directory
- * needs two: its own, and a new one of its parent. Many small directories would keep a node from its heartbeats. */
+/* Once a page has opened this number of listings, it ends at its next entry. Opening a listing costs as much as dozens
+ * of names, and each directory needs two: its own, and one that resumes its parent. Without the limit, many small
+ * directories would delay the node's heartbeats. */
 #define PAGE_LISTINGS 64u
 
 struct walk {

@@ -101,7 +101,8 @@ static struct rowkey key_after(const struct rowkey *dir, struct cell c, struct b
 }
 
 /* Returns a bit for each level whose cell has a name behind `after`. Most levels have no row in the directory, and the
- * row that a seek finds shows the next level that has one. After a miss in these rows, each level goes on the miss list. */
+ * row that a seek finds shows the next level that has one. If this listing misses the cache, each level goes on the
+ * miss list. */
 static uint64_t levels_with_names(const struct snapshot_view *v, const struct rowkey *dir, struct bytes after)
 {
     struct overlay *rows = &v->k->rows;

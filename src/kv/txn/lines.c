@@ -27,7 +27,7 @@ struct change {
 
 /* A name that has an id. */
 struct known_name {
-    uint32_t hash; /* It only saves comparisons. */
+    uint32_t hash;   /* Of the key. It is compared first, to skip most key comparisons. */
     uint32_t key_at; /* In the check's `name_keys`. */
     uint16_t key_len;
     bool in_new_dir;

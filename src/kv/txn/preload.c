@@ -33,7 +33,7 @@ bool txn_preload(struct kv *k, const struct kv_request *q)
     struct txn t = txn_of(q->data);
     struct run run;
     bool is_cached = true;
-    run.n = 0; /* The names need no zeros. */
+    run.n = 0; /* `names` is large, and needs no initialization. */
     for (struct txn_line l; txn_next(&t.lines, &l);) {
         if (l.shard != q->shard)
             continue;

@@ -258,7 +258,7 @@ void replica_propose_clock(struct node *n, struct replica *r, const struct kv_co
         return;
     r->clock.index = s.last_index + 1;
     r->clock.term = s.term;
-    if (c->kind == KV_CLOCK) /* It collects garbage. */
+    if (c->kind == KV_CLOCK) /* It runs the garbage collector, so it is a slow entry. */
         apply_lag_logged(n, r);
 }
 

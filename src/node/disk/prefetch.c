@@ -94,8 +94,9 @@ static bool awaits_mend(struct node *n, struct replica *r, struct prefetch_wait 
 
 /* ---- entries ---- */
 
-/* Adds the misses of the entries that follow, up to a large transaction: each miss would probe all of its lines again.
- * The prefetch ignores the effects of earlier queued entries, so it may read too much or too little. */
+/* Adds the misses of the following entries, and stops before the first large transaction. This function runs at every
+ * miss, and would probe all lines of that transaction each time. The prefetch ignores the effects of earlier queued
+ * entries, so it may read too much or too little. */
 static void add_following(struct node *n, struct replica *r, const struct raft_entry *entries, unsigned count)
 {
     struct prefetch_list *list = r->prefetch.queues[PREFETCH_ENTRIES].lists;

@@ -633,7 +633,7 @@ static struct table_iter *counted_iter_now(struct table *t, struct bytes from, s
     return plain_ops->iter_now(t, from, to);
 }
 
-/* Only the disk has the names of the directories below the top one, whose own names are in memory. */
+/* Makes each file of the subdirectories a cache miss. The subdirectories themselves stay cached. */
 static enum rgkv_err miss_small_files(const struct table *t, struct bytes key, bool may_wait)
 {
     return !may_wait && key.data[2] == ROW_META && key.data[key.len - 1] == 'f' ? RGKV_PENDING : RGKV_OK;

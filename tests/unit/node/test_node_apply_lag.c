@@ -188,7 +188,7 @@ static void a_stuck_follower_delays_the_group_only_once(void **state)
     group_free(g);
 }
 
-/* A step of the collector takes about one transaction's files, so it has twice as many steps to do as the rule allows. */
+/* Each step of the collector frees about one transaction's files, so it needs 2 * APPLY_LAG_ENTRIES steps. */
 static void the_collector_waits_for_a_follower(void **state)
 {
     struct group *g = group_new();

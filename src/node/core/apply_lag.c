@@ -1,4 +1,4 @@
-#include "node/log/apply_lag.h"
+#include "node/core/apply_lag.h"
 
 #include "kv/txn/txn.h"
 #include "node/internal.h"

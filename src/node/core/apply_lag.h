@@ -23,7 +23,7 @@ struct slow_entry {
     uint64_t index, logged_us;
 };
 
-struct apply_lag { /* {0} is the state of a new leader. */
+struct apply_lag {                                /* {0} is the state of a new leader. */
     struct slow_entry entries[APPLY_LAG_ENTRIES]; /* A ring of the last ones. */
     unsigned oldest;
     uint64_t overdue_index; /* The leader does not wait for a voter that has not applied this entry. */
