@@ -10,7 +10,7 @@
 struct removal {
     struct tree_reader reader;
     struct keys_call *call;
-    struct buf files;        /* The keys of this run's files, each followed by a NUL. */
+    struct buf files;        /* For each file of this run: le64 its inode number, its key and a NUL. */
     struct buf dirs;         /* The keys of all directories, from the top down, each preceded by a NUL. */
     size_t earlier_dirs_len; /* The part of `dirs` that earlier runs have added. */
     unsigned batch_max;      /* The maximum number of lines in the next transaction. */
@@ -28,27 +28,45 @@ static int collect(struct tree_reader *r, const struct scan_entry *e)
         return FAILURE(&r->store->why, e->err ? rgkv_err_errno(e->err) : EACCES, ": %s",
                        rgkv_err_sentence(e->err ? e->err : RGKV_DENIED));
     }
-    if (is_dir)
+    if (is_dir) {
         buf_put_u8(&d->dirs, '\0');
-    buf_put(is_dir ? &d->dirs : &d->files, key);
-    if (!is_dir)
+        buf_put(&d->dirs, key);
+    } else {
+        buf_put_le64(&d->files, e->attr.ino);
+        buf_put(&d->files, key);
         buf_put_u8(&d->files, '\0');
+    }
     return 0;
 }
 
-/* Removes the files of the run. A transaction fails if somebody else has removed one of its files (ENOENT), or if two
- * are hard links to one file (EINVAL). The scan then restarts at the beginning of the run, with a run of one page and a
- * transaction half as large. */
+/* Takes files from the front of `files` for one transaction, which must not have two hard links to one file. */
+static void fill_transaction(struct bytes *files, unsigned lines_max, struct buf *text)
+{
+    uint64_t inos[TXN_LINES_MAX];
+    for (unsigned n = 0, levels = 0; n < lines_max && levels < KEYS_TXN_LEVELS && files->len; n++) {
+        inos[n] = le_read(files->data, sizeof *inos);
+        for (unsigned i = 0; i < n; i++)
+            if (inos[i] == inos[n])
+                return;
+        *files = bytes_from(*files, sizeof *inos);
+        const struct bytes key = bytes_take_field(files, '\0');
+        keys_put_line(text, "rm", key, "");
+        levels += txn_path_depth(key);
+    }
+}
+
+/* Removes the files of the run. A transaction fails if somebody else has removed one of its files (ENOENT), or has made
+ * two of them hard links to one file (EINVAL). The scan then restarts at the beginning of the run, with a run of one
+ * page and a transaction half as large. */
 static int remove_files(struct tree_reader *r, bool is_last)
 {
     struct removal *d = CONTAINER_OF(r, removal, reader);
     int number = 0;
-    for (struct bytes keys = buf_bytes(&d->files); !number && keys.len;) {
+    for (struct bytes files = buf_bytes(&d->files); !number && files.len;) {
         const unsigned lines_max = d->batch_max;
         unsigned n = 0; /* After a failure there is only one, so that the next failure costs little. */
-        for (; n < (lines_max == TXN_LINES_MAX ? STORE_TXNS_MAX : 1) && keys.len; n++)
-            for (unsigned i = 0; i < lines_max && keys.len; i++)
-                keys_put_line(&d->texts[n], "rm", bytes_take_field(&keys, '\0'), "");
+        for (; n < (lines_max == TXN_LINES_MAX ? STORE_TXNS_MAX : 1) && files.len; n++)
+            fill_transaction(&files, lines_max, &d->texts[n]);
         number = keys_commit(d->call, d->texts, n);
         d->batch_max = number ? MAX(lines_max / 2, 1) : MIN(2 * lines_max, TXN_LINES_MAX);
         r->repeats_run = number == ENOENT || (number == EINVAL && lines_max > 1);

@@ -35,7 +35,7 @@ struct import {
     struct {
         struct buf texts[STORE_TXNS_MAX];
         unsigned last; /* The index of the one that is being filled. The next members describe it. */
-        unsigned n_lines, n_keys;
+        unsigned n_lines, n_keys, n_levels;
         uint64_t inos[TXN_LINES_MAX]; /* Of the files that its keys replace. */
         bool has_dirs;                /* Later keys may need them, so it must end before the next one begins. */
         mode_t umask;
@@ -168,13 +168,15 @@ static void put_lines(struct import *x, const struct plan_key *k)
     (void)snprintf(ttl, sizeof ttl, LIFETIME_TTL_XATTR " %u", k->ttl_s);
     if (k->ttl_s)
         keys_put_line(text, "setfattr", key, ttl);
-    x->batch.n_lines += 1 + must_be_absent + (k->ttl_s > 0);
+    const unsigned n_lines = 1 + must_be_absent + (k->ttl_s > 0);
+    x->batch.n_lines += n_lines;
+    x->batch.n_levels += n_lines * txn_path_depth(key);
 }
 
 static int commit_batch(struct import *x)
 {
     const unsigned n = x->batch.last + (x->batch.n_lines > 0);
-    x->batch.last = x->batch.n_lines = x->batch.n_keys = 0;
+    x->batch.last = x->batch.n_lines = x->batch.n_keys = x->batch.n_levels = 0;
     x->batch.has_dirs = false;
     umask(x->batch.umask);
     const int number = n ? keys_commit(x->call, x->batch.texts, n) : 0;
@@ -186,13 +188,13 @@ static int add_to_batch(struct import *x, const struct plan_key *k)
 {
     const size_t bytes = x->batch.texts[x->batch.last].len + OVERHEAD_BYTES_MAX + plan_value(k).len;
     const bool fits = x->batch.n_lines + LINES_OF_KEY_MAX <= TXN_LINES_MAX && bytes <= TXN_PAYLOAD_BYTES_MAX &&
-                      !is_in_transaction(x, k);
+                      x->batch.n_levels < KEYS_TXN_LEVELS && !is_in_transaction(x, k);
     int number = 0;
     if (x->batch.umask != umask_for(x, k) || (!fits && (x->batch.has_dirs || x->batch.last + 1 == STORE_TXNS_MAX))) {
         number = commit_batch(x);
     } else if (!fits) {
         x->batch.last++;
-        x->batch.n_lines = x->batch.n_keys = 0;
+        x->batch.n_lines = x->batch.n_keys = x->batch.n_levels = 0;
     }
     x->batch.inos[x->batch.n_keys++] = k->old.ino;
     x->batch.has_dirs |= k->type == KV_DIR;

@@ -50,7 +50,8 @@ static int fail(struct store *s, int number)
 {
     if (number == EHOSTDOWN)
         return STORE_FAIL(s, number, PATIENCE_SILENT ". This says why: rgkvfs health");
-    return STORE_FAIL(s, number, "%s", number == ENOTCONN ? "the mount has ended" : strerror(number));
+    return STORE_FAIL(s, number, "%s",
+                      number == ENOTCONN || number == ECONNABORTED ? "the mount has ended" : strerror(number));
 }
 
 /* Like fail(), for a call that changes nothing, whose outcome is therefore never unknown. */

@@ -80,6 +80,20 @@ wait $!
 check "both end well" says "[01]*" "$(cat "$work/other")"
 check "and the tree is gone" test ! -e "$m/twice"
 
+# transactions ARGUMENT…: runs rgkvfs, and prints how many transactions it has sent, and how many of them have failed.
+transactions() {
+    rm -f "$work"/trace.* && strace -ff -qq -e trace=write -o "$work/trace" "$rgkvfs" "$@" || return 1
+    grep -hE '"(rm|put|if) ' "$work"/trace.* | awk '/= -1 / { failed++ } END { print NR, failed + 0 }'
+}
+if has strace "the counts of transactions"; then
+    mkdir "$m/links" && touch "$m/links/0" && for i in {1..20}; do ln "$m/links/0" "$m/links/$i"; done
+    check_same "hard links cause no retries" "$(transactions del --prefix "$m/links")" "21 0"
+    deep=deep$(printf '/d%.0s' {1..254})
+    mkdir -p "$m/$deep" && seq -f '{"key":"%g","value":"v"}' 64 >"$work/input"
+    check_same "long paths get short transactions" "$(transactions import "$m/$deep" "$work/input")" "8 0"
+    check_same "also in del" "$(transactions del --prefix "$m/$deep")" "4 0"
+fi
+
 # ---- rights ----
 
 mkdir -p "$m/home/closed" "$m/home/mine/theirs" && chown 1000 "$m/home/mine" && chmod 700 "$m/home/closed"
