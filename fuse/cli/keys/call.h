@@ -5,8 +5,8 @@
 #include "fuse/cli/frame/args.h"
 #include "fuse/cli/keys/store.h"
 
-/* import and del end a transaction once its paths have so many levels in all. A node walks each path several times, and
- * must apply the transaction between two heartbeats. */
+/* import and del end a transaction once its paths have this total number of components. A node walks each path several
+ * times, and must apply the transaction between two heartbeats. */
 #define KEYS_TXN_LEVELS 4096u
 
 enum keys_option {
