@@ -4,6 +4,8 @@
 
 #include "fuse/shared/open/state.h"
 
+#define GAP_BYTES_MAX (32u << 10)
+
 struct block {
     uint64_t number; /* The block begins at number * AHEAD_BLOCK_BYTES. */
     bool used, ready;
@@ -36,15 +38,6 @@ struct block_call {
 };
 
 static uint64_t room_for(const struct pin *p) { return MIN(p->size, AHEAD_BLOCKS * AHEAD_BLOCK_BYTES); }
-
-bool ahead_serves(struct ahead *run, const struct mount *m, const struct pin *p, uint64_t offset, uint32_t size)
-{
-    if (run->next != offset)
-        run->first = offset;
-    run->next = offset + size;
-    return offset - run->first >= (uint64_t)AHEAD_READS_MIN * size && offset < p->size &&
-           ((run->cache && room_for(p) <= run->cache->room) || m->shared->ahead_bytes < AHEAD_BYTES_MAX);
-}
 
 /* ---- blocks ---- */
 
@@ -205,12 +198,11 @@ static struct block *reusable_block(struct ahead_cache *a, uint64_t first)
     return NULL;
 }
 
-/* A database reads a few pages in a row and then stops, so a short run gets only one block. */
+/* Fetches the blocks of the read at `offset`, and those of as many further bytes as the run has read. */
 static void prefetch(struct ahead *run, struct inode *n, uint64_t offset, uint64_t size)
 {
-    uint64_t first = offset / AHEAD_BLOCK_BYTES, end = (size + AHEAD_BLOCK_BYTES - 1) / AHEAD_BLOCK_BYTES;
-    unsigned count = offset - run->first >= AHEAD_ALL_BYTES ? AHEAD_BLOCKS : 1;
-    for (uint64_t k = first; k < MIN(end, first + count); k++) {
+    const uint64_t first = offset / AHEAD_BLOCK_BYTES, end = MIN(size, run->next + run->run_bytes);
+    for (uint64_t k = first; k * AHEAD_BLOCK_BYTES < end && k < first + AHEAD_BLOCKS; k++) {
         struct block *b = block_of(run->cache, k) ? NULL : reusable_block(run->cache, first);
         if (b)
             block_fetch(run->cache, n, b, k, size);
@@ -231,6 +223,29 @@ static void set_version(struct ahead_cache *a, const struct pin *p)
     for (unsigned i = 0; i < AHEAD_BLOCKS; i++)
         block_clear(&a->blocks[i]);
     wake_waiters(a); /* Readers of the old version send their own requests. */
+}
+
+/* Adds a read to the run, or begins a new run. A scan of a database skips some pages, so a short gap ends no run. */
+static void run_add(struct ahead *run, uint64_t offset, uint32_t size)
+{
+    const bool continues = offset >= run->next && offset - run->next <= GAP_BYTES_MAX;
+    run->run_bytes = continues ? run->run_bytes + run->last_size : 0;
+    run->largest_size = continues ? MAX(run->largest_size, size) : size;
+    run->last_size = size;
+    run->next = offset + size;
+}
+
+/* The run must be long compared with its largest read, and not only with this one: the kernel splits a large read into
+ * an unaligned buffer, and the short remainder is no sign of a sequential reader. */
+bool ahead_serves(struct ahead *run, const struct mount *m, const struct pin *p, uint64_t offset, uint32_t size)
+{
+    struct ahead_cache *a = run->cache;
+    run_add(run, offset, size);
+    const bool is_sequential = run->run_bytes >= MAX(AHEAD_RUN_BYTES_MIN, 2ull * run->largest_size);
+    const bool is_fetched = a && a->version == p->version && block_of(a, offset / AHEAD_BLOCK_BYTES) &&
+                            block_of(a, (run->next - 1) / AHEAD_BLOCK_BYTES);
+    return (is_sequential || is_fetched) && offset < p->size &&
+           ((a && room_for(p) <= a->room) || m->shared->ahead_bytes < AHEAD_BYTES_MAX);
 }
 
 void ahead_read(struct ahead *run, struct call *c, const struct pin *p, uint64_t offset, uint32_t len, ahead_then *then)
