@@ -63,7 +63,7 @@ fuse/virtual/snapshot/archive.c
     fuse/virtual/snapshot/internal.h snap_manifest
     fuse/virtual/snapshot/nodes.h snap_nodes by_key prefix dir dir_shard listings
     fuse/virtual/snapshot/nodes.h snap_node top children by_key
-    fuse/virtual/snapshot/nodes.h snap_listing charge
+    fuse/virtual/snapshot/nodes.h snap_listing charge attrs attrs_shard
     fuse/virtual/snapshot/nodes.h snap_key
 fuse/virtual/watch/archive.c
     fuse/virtual/watch/nodes.h watch_nodes dirs files

@@ -74,8 +74,10 @@ struct snap_scan {
 void snap_scan_start(struct snap_scan *s);
 void snap_scan_release(struct call *call); /* For the `release` of the call. */
 void snap_listing_add(struct snap_listing *l, struct bytes name, struct snap_entry e); /* Sets `name_at`. */
-void snap_listing_reply(struct snap_call *c, size_t size, off_t off);                  /* From the node's listing. */
-void snap_readdir(fuse_req_t req, fuse_ino_t id, size_t size, off_t off);              /* Not for an entrance. */
+/* Returns the attributes that the listing of an open directory has for this name, or NULL. */
+const struct kv_attr *snap_listing_attr(const struct snap_listing *l, const char *name);
+void snap_listing_reply(struct snap_call *c, size_t size, off_t off);     /* From the node's listing. */
+void snap_readdir(fuse_req_t req, fuse_ino_t id, size_t size, off_t off); /* Not for an entrance. */
 
 /* ---- entrance.c ---- */
 void entrance_lookup(fuse_req_t req, fuse_ino_t id, const char *name);

@@ -5,6 +5,8 @@
 #include "kv/mode.h"
 #include "fuse/virtual/snapshot/internal.h"
 
+#define ATTRS_MAX 16384u /* Of one listing. */
+
 /* ---- scans ---- */
 
 static void scan_request(struct snap_scan *s);
@@ -56,6 +58,8 @@ static void scan_replied(struct call *call, const struct client_effect *e)
     if (snap_failed(&s->call, e))
         return;
     call->since_us = mount_now_us(call->m); /* A large directory may take longer than the timeout. */
+    if (!snap_is_cluster_root(s->call.node))
+        s->shard = e->shard;
     if (lists_group(s) ? take_parts(s, e->reply->data) : take_page(s, e->reply->data, e->reply->more))
         scan_request(s);
     else
@@ -110,6 +114,20 @@ void snap_listing_add(struct snap_listing *l, struct bytes name, struct snap_ent
     buf_put_u8(&l->names, 0);
 }
 
+const struct kv_attr *snap_listing_attr(const struct snap_listing *l, const char *name)
+{
+    size_t low = 0, high = l->attrs.len / sizeof(struct kv_attr);
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        const int order = strcmp((const char *)l->names.data + l->entries[middle].name_at, name);
+        if (!order)
+            return (const struct kv_attr *)l->attrs.data + middle;
+        low = order < 0 ? middle + 1 : low;
+        high = order < 0 ? high : middle;
+    }
+    return NULL;
+}
+
 /* False: the entry does not fit. */
 static bool put_entry(fuse_req_t req, struct buf *page, const char *name, const struct snap_entry *e)
 {
@@ -157,7 +175,11 @@ static void readdir_visit(struct snap_scan *s, uint32_t shard, const struct kv_d
 {
     if (snap_omits(s->call.node, d->name) || snap_names_manifest(s->call.node, d->name))
         return;
-    snap_listing_add(&((struct readdir_call *)s)->listing, d->name,
+    struct snap_listing *l = &((struct readdir_call *)s)->listing;
+    if (l->n < ATTRS_MAX && !snap_is_cluster_root(s->call.node)) /* The root's entries are sorted later. */
+        buf_put(&l->attrs, bytes_of(&d->attr, sizeof d->attr));
+    l->attrs_shard = shard;
+    snap_listing_add(l, d->name,
                      (struct snap_entry){.st_ino = snap_st_ino(s->call.node->key.snapshot, &d->attr),
                                          .mode = mode_shown(&d->attr) & S_IFMT});
 }

@@ -14,6 +14,7 @@ void snap_listing_release(struct snap_listing *l)
     charge_release(&l->charge);
     mem_free(l->entries);
     buf_release(&l->names);
+    buf_release(&l->attrs);
     *l = (struct snap_listing){0};
 }
 
@@ -21,7 +22,7 @@ void snap_listing_release(struct snap_listing *l)
 void snap_listing_used(struct snap_nodes *t, struct snap_node *n)
 {
     struct snap_listing *l = &n->listing;
-    size_t bytes = snap_is_entrance(n) ? 0 : l->room * sizeof *l->entries + l->names.cap;
+    size_t bytes = snap_is_entrance(n) ? 0 : l->room * sizeof *l->entries + l->names.cap + l->attrs.cap;
     budget_charge(&t->listings, &l->charge, l, MIN(bytes, LISTINGS_BYTES_MAX / LISTINGS_MIN));
     for (struct snap_listing *old; (old = budget_evict(&t->listings, LISTINGS_BYTES_MAX));)
         snap_listing_release(old);

@@ -42,6 +42,9 @@ struct snap_listing {
     unsigned n, room;
     struct buf names;
     bool complete;
+    struct buf
+        attrs; /* A struct kv_attr for each of the first entries, in the shard `attrs_shard`. It saves lookups. */
+    uint32_t attrs_shard;
     struct charge charge;
 };
 void snap_listing_release(struct snap_listing *l);

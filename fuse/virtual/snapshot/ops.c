@@ -90,6 +90,11 @@ static void completed(struct call *call, const struct client_effect *e)
 }
 
 /* A listing lacks the exact link count and the private flag, so hard links and directories need a STAT. */
+static bool needs_stat(const struct kv_attr *listed)
+{
+    return listed->links == KV_LINKS_SOME || listed->type == KV_DIR;
+}
+
 static void lookup_scanned(struct snap_scan *s)
 {
     struct lookup_call *c = (struct lookup_call *)s;
@@ -97,7 +102,7 @@ static void lookup_scanned(struct snap_scan *s)
                                  .fs_snapshot = s->call.node->key.snapshot,
                                  .shard = c->shard,
                                  .key = bytes_str(s->call.name)};
-    if (c->attr.links == KV_LINKS_SOME || c->attr.type == KV_DIR)
+    if (needs_stat(&c->attr))
         snap_send(&s->call, &q, completed);
     else
         lookup_reply(s);
@@ -133,6 +138,18 @@ static void lookup_manifest(struct lookup_call *c)
     lookup_reply(&c->scan);
 }
 
+/* Takes a file's attributes from the listing of its directory if that is open, as it is during a backup. */
+static void lookup_stored(struct lookup_call *c)
+{
+    const struct snap_listing *l = &c->scan.call.node->listing;
+    const struct kv_attr *listed = snap_listing_attr(l, c->scan.call.name);
+    c->shard = l->attrs_shard;
+    if (listed && !needs_stat(listed))
+        lookup_found(c, listed);
+    else
+        snap_ask(&c->scan.call, (struct kv_request){.op = KV_STAT}, looked_up);
+}
+
 static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
 {
     if (is_dots(name)) {
@@ -149,7 +166,7 @@ static void lookup(fuse_req_t req, fuse_ino_t id, const char *name)
     else if (c && snap_names_manifest(c->scan.call.node, bytes_str(name)))
         lookup_manifest(c);
     else if (c)
-        snap_ask(&c->scan.call, (struct kv_request){.op = KV_STAT}, looked_up);
+        lookup_stored(c);
 }
 
 static void lookup_in_ctrl(fuse_req_t req)
