@@ -145,7 +145,7 @@ static enum rgkv_err shape_check(const struct kv_request *q, uint32_t nshards)
         return RGKV_INVALID;
     if (q->batch_files && !batch_fields_fit(q))
         return RGKV_INVALID;
-    if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->length || q->flags & KV_EXTENT))
+    if (q->flags & KV_MAP && (!kv_is_local_read(q) || q->flags & KV_EXTENT))
         return RGKV_INVALID;
     if (q->op == KV_GET && q->flags & KV_PUNCH && (!(q->flags & KV_EXTENT) || q->offset % HOLE_MAP_REGION_BYTES))
         return RGKV_INVALID;

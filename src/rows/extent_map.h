@@ -4,7 +4,13 @@
  * begins at `offset`, and ends with that offset's *window* at the latest. It may leave out any bytes.
  *
  *     reply    le64 group, le64 member, and the pieces in any order
- *     piece    the fields of struct map_piece, little-endian */
+ *     piece    the fields of struct map_piece, little-endian
+ *
+ * With a length above 0, the request is a *mixed read*. The sender's view must have FORMAT_KEYS. The reply names the
+ * extents in the range, and has all other bytes itself. If the range has no extent, the reply is that of an ordinary
+ * read. Otherwise it is shorter than that:
+ *
+ *     reply    the bytes that no piece covers, the pieces in the order of the file, and le32 the number of pieces */
 #ifndef RGKV_ROWS_EXTENT_MAP_H
 #define RGKV_ROWS_EXTENT_MAP_H
 
@@ -24,11 +30,20 @@ struct map_source {
 };
 
 struct map_piece {
-    uint32_t from, len; /* In the window. */
+    uint32_t from, len; /* In the window, or in the range of a mixed read. */
     uint32_t skip;      /* The bytes of the extent before the piece. */
     uint32_t segment, offset, extent_len;
     uint64_t checksum; /* Of the whole extent. */
 };
+
+#define MAP_PIECE_BYTES 32u
+
+/* Compares two pieces for qsort(). */
+static inline int map_piece_order(const void *a, const void *b)
+{
+    const struct map_piece *x = a, *y = b;
+    return (x->from > y->from) - (x->from < y->from);
+}
 
 static inline bool map_source_eq(struct map_source a, struct map_source b)
 {

@@ -97,11 +97,12 @@ bool fetched_next(struct fetched_cursor *c)
     return true;
 }
 
-static bool result_seek(struct bytes result, struct bytes from, struct fetched_cursor *ret_c)
+static bool result_seek(struct bytes result, struct bytes from, bool unresolved, struct fetched_cursor *ret_c)
 {
     for (struct reader r = reader_of(result); r.rest.len;) {
+        const bool is_unresolved = read_u8(&r);
         struct bytes first = field_take(&r), rows = field_take(&r), end = field_take(&r);
-        if (bytes_cmp(from, first) < 0 || bytes_cmp(from, end) >= 0)
+        if (is_unresolved != unresolved || bytes_cmp(from, first) < 0 || bytes_cmp(from, end) >= 0)
             continue;
         *ret_c = (struct fetched_cursor){.rows = reader_of(rows), .end = end};
         for (struct fetched_cursor ahead = *ret_c; fetched_next(&ahead) && bytes_cmp(ahead.key, from) < 0;)
@@ -111,10 +112,10 @@ static bool result_seek(struct bytes result, struct bytes from, struct fetched_c
     return false;
 }
 
-bool fetched_seek(const struct fetched *f, struct bytes from, struct fetched_cursor *ret_c)
+bool fetched_seek(const struct fetched *f, struct bytes from, bool unresolved, struct fetched_cursor *ret_c)
 {
     for (const struct fetched_job *j = f->jobs; j; j = j->next)
-        if (result_seek(buf_bytes(&j->result), from, ret_c))
+        if (result_seek(buf_bytes(&j->result), from, unresolved, ret_c))
             return true;
     return false;
 }

@@ -4,8 +4,9 @@
  * the saved rows from the overlay, which could expose stale copies. So it discards all fetched rows, including those of
  * running jobs. Fetched rows may be discarded between any two reads, because the table's cache has them too.
  *
- * A job's *result* is a sequence of ranges. A range is three fields: its first key, its rows, and the key where it
- * ends. A row is two fields: key and value. A field is a le32 length and the bytes. */
+ * A job's *result* is a sequence of ranges. A range is one byte that is 1 if the rows are unresolved (extent.h), and
+ * three fields: its first key, its rows, and the key where it ends. A row is two fields: key and value. A field is a
+ * le32 length and the bytes. */
 #ifndef RGKV_ROWS_FETCHED_H
 #define RGKV_ROWS_FETCHED_H
 
@@ -39,8 +40,8 @@ struct fetched_cursor {
     struct bytes end;
 };
 
-/* Puts the cursor before the first row from `from` on. False: no range has that key. */
-bool fetched_seek(const struct fetched *f, struct bytes from, struct fetched_cursor *ret_c);
+/* Puts the cursor before the first row from `from` on. False: no range of that kind has the key. */
+bool fetched_seek(const struct fetched *f, struct bytes from, bool unresolved, struct fetched_cursor *ret_c);
 bool fetched_next(struct fetched_cursor *c);
 
 #endif

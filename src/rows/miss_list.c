@@ -77,6 +77,7 @@ static void fetch(struct table *t, const struct cold_range *c, struct buf *resul
     size_t before = result->len;
     if (keeps && !result->cap && c->rows == COLD_ROWS_MAX)
         buf_make_room(result, RESULT_FIRST_BYTES); /* Growing step by step would copy the rows again. */
+    buf_put_u8(result, c->unresolved);
     fetched_field_put(result, c->from);
     size_t rows_at = fetched_field_begin(result);
     enum rgkv_err err = c->to.len ? range_read(t, c, keeps ? result : NULL, &end) : row_read(t, c->from, result, &end);
@@ -99,13 +100,12 @@ static void prefetch_map(struct table *t, const struct cold_range *c)
     t->ops->iter_free(i);
 }
 
-/* References are not returned, because a read would mistake them for data. */
 void kv_fetch(struct table *t, struct bytes cold, struct buf *result)
 {
     struct reader r = reader_of(cold);
     struct buf scratch = {0};
     for (struct cold_range c; cold_next(&r, &c);) {
-        bool keeps = result && result->len < RESULT_BYTES_FULL && row_is_data(c.from) && !c.unresolved;
+        bool keeps = result && result->len < RESULT_BYTES_FULL && row_is_data(c.from);
         struct table *source = c.unresolved ? table_unresolved(t) : t;
         if (c.rows == COLD_ROWS_OF_MAP)
             prefetch_map(source, &c);

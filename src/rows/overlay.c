@@ -315,7 +315,7 @@ void overlay_read_ended(struct overlay *o, enum rgkv_err err, const struct cold_
 static enum rgkv_err table_row(struct overlay *o, struct table *t, struct bytes key, struct buf *out)
 {
     struct fetched_cursor c;
-    if (o->uses_fetched && fetched_seek(&o->fetched, key, &c) && fetched_next(&c) && bytes_eq(c.key, key)) {
+    if (o->uses_fetched && fetched_seek(&o->fetched, key, false, &c) && fetched_next(&c) && bytes_eq(c.key, key)) {
         buf_put(out, c.value);
         return RGKV_OK;
     }

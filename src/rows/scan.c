@@ -5,6 +5,8 @@
 #include "base/mutant.h"
 #include "rows/extent.h"
 
+static bool is_unresolved(const struct scan *s) { return s->table != s->overlay->table; }
+
 static void scan_position(struct scan *s, struct bytes from)
 {
     s->next = overlay_place(&s->overlay->top, from);
@@ -43,7 +45,7 @@ static void iter_step(struct scan *s)
     s->steps_ahead = table_iter_skips(s->iter)->count;
     if (!s->iter_has) {
         const struct cold_range rest = {buf_bytes(s->start.len ? &s->start : &s->last), buf_bytes(&s->to), s->wanted,
-                                        .unresolved = s->table != s->overlay->table};
+                                        .unresolved = is_unresolved(s)};
         overlay_read_ended(s->overlay, ops->iter_error(s->iter), &rest);
     } else if (s->start.len) {
         count_passed_row(s);
@@ -69,11 +71,14 @@ static void scan_init(struct scan *s, struct overlay *o, struct bytes from, stru
     buf_put(&s->last, from);
 }
 
-void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
+/* Opens a scan of `table`, which is the overlay's table or its unresolved one. */
+static void scan_open_in(struct scan *s, struct overlay *o, struct table *table, struct bytes from, struct bytes to,
+                         unsigned wanted)
 {
     bool fetches = o->uses_fetched && row_is_data(from);
     scan_init(s, o, from, to, wanted);
-    if (fetches && fetched_seek(&o->fetched, from, &s->fetched))
+    s->table = table;
+    if (fetches && fetched_seek(&o->fetched, from, is_unresolved(s), &s->fetched))
         buf_put(&s->bound, to);
     else
         iter_open(s, from, to);
@@ -84,13 +89,14 @@ void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct 
         s->wanted = COLD_ROWS_MAX;
 }
 
-/* Fetched rows are bypassed, because their references are already resolved. */
+void scan_open_for(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
+{
+    scan_open_in(s, o, o->table, from, to, wanted);
+}
+
 void scan_open_unresolved(struct scan *s, struct overlay *o, struct bytes from, struct bytes to, unsigned wanted)
 {
-    scan_init(s, o, from, to, wanted);
-    s->table = table_unresolved(o->table);
-    iter_open(s, from, to);
-    scan_step(s);
+    scan_open_in(s, o, table_unresolved(o->table), from, to, wanted);
 }
 
 static void scan_move(struct scan *s, struct bytes from)
@@ -103,7 +109,7 @@ static void scan_move(struct scan *s, struct bytes from)
     buf_clear(&s->start);
     if (s->iter)
         s->table->ops->iter_seek(s->iter, from);
-    else if (!fetched_seek(&s->overlay->fetched, from, &s->fetched))
+    else if (!fetched_seek(&s->overlay->fetched, from, is_unresolved(s), &s->fetched))
         iter_open(s, from, buf_bytes(&s->bound));
     scan_step(s);
 }

@@ -369,9 +369,9 @@ enum rgkv_err __wrap_kv_read_now(struct kv *k, const struct kv_request *q, struc
 }
 
 typeof(fetched_seek) __real_fetched_seek, __wrap_fetched_seek;
-bool __wrap_fetched_seek(const struct fetched *f, struct bytes from, struct fetched_cursor *ret_c)
+bool __wrap_fetched_seek(const struct fetched *f, struct bytes from, bool unresolved, struct fetched_cursor *ret_c)
 {
-    bool found = __real_fetched_seek(f, from, ret_c);
+    bool found = __real_fetched_seek(f, from, unresolved, ret_c);
     if (loop.sim)
         loop.sim->counts.fetched_reads += found;
     return found;

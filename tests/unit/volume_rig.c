@@ -240,7 +240,7 @@ void flight_execute(struct world *w, unsigned i)
         rig_read(w->rig, f->request);
         w->n_listed_bytes += f->request.op == KV_LIST ? w->rig->out.len : 0;
         f->reply = w->rig->reply;
-        if (f->request.flags & KV_MAP)
+        if (f->request.flags & KV_MAP && !f->request.length)
             map_source_put(&f->out, w->map_source);
         buf_put(&f->out, buf_bytes(&w->rig->out));
         f->reply.data = buf_bytes(&f->out);

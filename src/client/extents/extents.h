@@ -7,7 +7,9 @@
  *          │ not mapped           ▼
  *          └────────────────▶ the local node ──▶ done                  a large read first waits for a map
  *
- * If the maps cover only parts of a read, the disk serves those parts while the local node serves the gaps.
+ * If the maps cover a read except for a few gaps, the disk serves the mapped parts while the local node serves the
+ * gaps. Small overwrites leave too many gaps for that. A large read is then a *mixed read* (rows/extent_map.h): the
+ * local node returns the overwritten bytes, and names the extents from which the disk serves the rest.
  *
  *     reads.c          the reads in flight
  *     map_requests.c   when a map is requested, and how long the node permits the use of maps

@@ -50,7 +50,7 @@ struct extent_reads { /* {0} allows none. */
     struct request *waiting; /* The large reads that wait for a map in flight. */
     int64_t map_debt;        /* Rate limit of map requests: each request raises it, and each read lowers it. */
     struct local_record record;
-    uint64_t progress_us;                        /* When the disk last ended a read. */
+    uint64_t progress_us;                        /* When the disk or a mixed read last made progress. */
     unsigned n_planned;                          /* The reads that are not given out yet. */
     struct extent_read *reads[EXTENT_READS_MAX]; /* By slot. */
     struct extent_history history;
@@ -84,10 +84,11 @@ struct mapped_read {
     uint64_t mapped_end; /* The maps cover the span up to this offset. */
     bool has_plan;       /* The maps cover enough of the span for an extent read. */
     bool by_extents;     /* It has become one, because there is also a permit and a free slot. */
+    bool is_mixed;       /* It has no plan, but suits a mixed read. */
 };
 void map_requests_consider(struct client *c, const struct mapped_read *read); /* Requests a map if it is worthwhile. */
 void map_requests_ended(struct client *c, const struct request *r);           /* For a request with PURPOSE_MAP. */
-/* Sends `q` to the local node of the read, and never to the leader. It is a request for a map, or else for a gap. */
+/* Sends `q` to the local node of the read, and never to the leader. It is for a map, a gap or a mixed read. */
 struct request *ask_local_node(struct client *c, const struct request *read, const struct kv_request *q);
 void extent_permit_end(struct client *c, struct group *g); /* Also drops the group's maps. */
 void maps_fit(struct client *c); /* Evicts maps, and then entries of the cache, until both fit into the cache's size. */

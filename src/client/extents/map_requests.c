@@ -41,7 +41,7 @@ struct request *ask_local_node(struct client *c, const struct request *read, con
 {
     const struct client_request request = {.kind = CLIENT_KV, .kv = q, .deadline_us = c->now_us + LOCAL_QUEUED_US};
     struct request *r = request_new(c, &request);
-    r->purpose = q->flags & KV_MAP ? PURPOSE_MAP : PURPOSE_GAP;
+    r->purpose = q->flags & KV_MAP && !q->length ? PURPOSE_MAP : PURPOSE_GAP;
     r->started = true;
     r->gid = read->gid;
     request_ready(c, r);
@@ -86,7 +86,8 @@ static void map_ahead(struct client *c, const struct mapped_read *read)
     uint64_t ahead = read->span.from + MAP_WINDOW_BYTES, size = MAX(read->request->kv.hints.file_bytes, f->attr.size);
     if (!x->maps_in_flight && c->now_us + EXTENT_PERMIT_US / 2 >= read->group->permit.end_us)
         request_map(c, read->request, RENEWAL_OFFSET);
-    else if (f->run_bytes >= SEQUENTIAL_BYTES && ahead < size && !window_find(&x->maps, f->ino, ahead))
+    else if (read->has_plan && f->run_bytes >= SEQUENTIAL_BYTES && ahead < size &&
+             !window_find(&x->maps, f->ino, ahead))
         map_missing_bytes(c, read, ahead, 0);
 }
 
@@ -110,7 +111,7 @@ void map_requests_consider(struct client *c, const struct mapped_read *read)
         return;
     if (read->mapped_end < read->span.to && !is_short_gap(&x->maps, f->ino, read->mapped_end))
         map_missing_bytes(c, read, read->mapped_end, work);
-    if (read->has_plan)
+    if (read->has_plan || read->is_mixed)
         map_ahead(c, read);
 }
 
@@ -122,7 +123,8 @@ static void absorb_map(struct extent_reads *x, struct window *w, struct bytes pi
     uint64_t before = window_mapped_bytes(w);
     window_absorb(&x->maps, w, pieces);
     x->history.had_map = true;
-    x->history.had_pieces |= window_mapped_bytes(w) > 0;
+    w->file->has_extents |= w->n_pieces > 0;
+    x->history.had_pieces |= w->n_pieces > 0;
     bool is_futile = window_mapped_bytes(w) < before + USEFUL_MAP_BYTES;
     unsigned futile = is_futile ? MIN(w->requests.futile + 1, REMAP_DOUBLINGS_MAX) : 0;
     w->requests = (struct window_requests){.was_requested = true, .futile = futile, .wait_work = REMAP_WORK << futile};

@@ -162,12 +162,6 @@ uint64_t window_mapped_bytes(const struct window *w)
     return bytes;
 }
 
-static int by_offset(const void *a, const void *b)
-{
-    const struct map_piece *x = a, *y = b;
-    return (x->from > y->from) - (x->from < y->from);
-}
-
 /* Returns the number of the sorted pieces, or 0 if the map is malformed. */
 static unsigned decode(struct bytes encoded, struct map_piece ret_pieces[static MAP_PIECES_MAX])
 {
@@ -175,7 +169,7 @@ static unsigned decode(struct bytes encoded, struct map_piece ret_pieces[static 
     unsigned n = 0;
     while (r.ok && r.rest.len && n < MAP_PIECES_MAX)
         ret_pieces[n++] = map_piece_take(&r);
-    qsort(ret_pieces, n, sizeof *ret_pieces, by_offset);
+    qsort(ret_pieces, n, sizeof *ret_pieces, map_piece_order);
     for (unsigned i = 1; i < n; i++)
         r.ok &= ret_pieces[i - 1].from + ret_pieces[i - 1].len <= ret_pieces[i].from;
     return reader_done(&r) ? n : 0;

@@ -37,6 +37,9 @@ struct extent_plan {
  * large, and must be discarded. */
 MUST_USE bool extent_plan_add(struct extent_plan *p, const struct map_piece *piece, uint32_t skip, uint32_t len,
                               uint32_t to);
+/* Takes the reply to a mixed read (rows/extent_map.h) of `len` bytes: copies the bytes that it has into `result`, and
+ * adds its pieces to the plan. False: the reply is malformed, or the plan is too large. */
+MUST_USE bool extent_plan_take_mixed(struct extent_plan *p, struct bytes reply, uint8_t *result, size_t len);
 uint32_t extent_plan_buffer_bytes(const struct extent_plan *p); /* The part of the buffer that the plan uses. */
 MUST_USE bool extent_plan_verify(const struct extent_plan *p, const uint8_t *buffer); /* Checks all checksums. */
 void extent_plan_gather(const struct extent_plan *p, const uint8_t *buffer, uint8_t *result);

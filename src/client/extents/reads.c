@@ -4,11 +4,13 @@
 #define UNPERMITTED_US 10000000u /* Maps are dropped this long after the permit ends, in case of a missed refusal. */
 #define SILENCE_US 10000u
 #define MAP_WAIT_US 5000u
-#define MAP_WAIT_BYTES_MIN (256u << 10)
+#define LARGE_READ_BYTES (256u << 10)
 #define NO_SLOT EXTENT_READS_MAX
 
+enum read_state { READ_AWAITS_PLAN, READ_PLANNED, READ_GIVEN_OUT }; /* Only a mixed read awaits its plan. */
+
 struct extent_read {
-    bool is_given_out;
+    enum read_state state;
     uint64_t request_id, ino;
     struct kv_span span;
     struct read_plan plan;
@@ -53,56 +55,76 @@ static struct mapped_file *maps_for(struct extent_reads *x, const struct request
 }
 
 /* The lowest free slot has the warmest thread and buffer. */
-static unsigned free_slot(const struct extent_reads *x, const struct extent_plan *plan)
+static unsigned free_slot(const struct extent_reads *x, uint32_t buffer_bytes)
 {
-    const unsigned slots = extent_plan_buffer_bytes(plan) > SMALL_PLAN_BYTES ? LARGE_SLOTS : EXTENT_READS_MAX;
+    const unsigned slots = buffer_bytes > SMALL_PLAN_BYTES ? LARGE_SLOTS : EXTENT_READS_MAX;
     for (unsigned slot = 0; slot < slots; slot++)
         if (!x->reads[slot])
             return slot;
     return NO_SLOT;
 }
 
-/* Prepares the reply that the node would have given, and requests the gaps. A volume's reply has no attributes. */
-static void begin_result(struct client *c, struct request *r, const struct mapped_read *read,
-                         const struct read_plan *plan)
+/* Puts the read into its slot, and takes the request out of the queue for the node. Prepares the reply that the node
+ * would have given; a volume's reply has no attributes. */
+static void begin_read(struct client *c, struct request *r, const struct mapped_read *read, unsigned slot,
+                       struct extent_read *planned)
 {
     const struct kv_attr *a = &read->file->attr;
     const size_t len = read->span.to - read->span.from;
-    r->extents = (struct extent_result){MAX(c->now_us, 1), 1 + plan->n_gaps, mem_alloc(len), len};
+    planned->request_id = r->id;
+    planned->ino = read->file->ino;
+    planned->span = read->span;
+    planned->plan.disk.source = read->group->permit.source;
+    c->extents.reads[slot] = planned;
+    r->extents = (struct extent_result){MAX(c->now_us, 1), 1 + planned->plan.n_gaps, mem_alloc(len), len};
     r->reply = (struct kv_reply){.has_attr = a->type != 0, .attr = *a, .more = read->span.to < a->size};
-    for (const struct kv_span *gap = plan->gaps; gap < plan->gaps + plan->n_gaps; gap++) {
-        struct kv_request q = r->kv;
-        q.offset = gap->from;
-        q.length = gap->to - gap->from;
-        ask_local_node(c, r, &q)->gap_of = r->id;
-    }
+    request_move(c, r, REQUEST_AT_DISK, NULL);
+    request_wake_at(c, r, extent_reads_due_us(c, r));
 }
 
-/* Plans the read from the file's maps, and takes the request out of the queue for the node if that succeeds. */
+static void request_gap(struct client *c, const struct request *r, struct kv_span span, uint32_t flags)
+{
+    struct kv_request q = r->kv;
+    q.flags |= flags;
+    q.offset = span.from;
+    q.length = span.to - span.from;
+    ask_local_node(c, r, &q)->gap_of = r->id;
+}
+
+/* Plans the read from the file's maps, and begins it if that succeeds. */
 static void plan_read(struct client *c, struct request *r, struct mapped_read *read)
 {
     struct extent_reads *x = &c->extents;
     const struct group *g = read->group;
     struct extent_read *planned = mem_alloc(sizeof *planned);
+    const struct read_plan *plan = &planned->plan;
     read->has_plan = maps_plan(&x->maps, read->file->ino, read->span, &planned->plan);
-    read->mapped_end = planned->plan.mapped_end;
-    const unsigned slot = read->has_plan ? free_slot(x, &planned->plan.disk) : NO_SLOT;
-    read->by_extents = slot != NO_SLOT && c->now_us < g->permit.end_us &&
-                       (!planned->plan.n_gaps || c->now_us >= g->local.paused_until_us);
+    read->mapped_end = plan->mapped_end;
+    read->is_mixed = !read->has_plan && read->file->has_extents && c->view.format >= FORMAT_KEYS &&
+                     (read->span.to - read->span.from >= LARGE_READ_BYTES || x->options.is_eager);
+    const unsigned slot = read->has_plan ? free_slot(x, extent_plan_buffer_bytes(&plan->disk)) : NO_SLOT;
+    read->by_extents =
+        slot != NO_SLOT && c->now_us < g->permit.end_us && (!plan->n_gaps || c->now_us >= g->local.paused_until_us);
     if (!read->by_extents) {
         mem_free(planned);
         return;
     }
-    planned->is_given_out = false;
-    planned->request_id = r->id;
-    planned->ino = read->file->ino;
-    planned->span = read->span;
-    planned->plan.disk.source = g->permit.source;
-    x->reads[slot] = planned;
+    planned->state = READ_PLANNED;
     x->n_planned++;
-    begin_result(c, r, read, &planned->plan);
-    request_move(c, r, REQUEST_AT_DISK, NULL);
-    request_wake_at(c, r, extent_reads_due_us(c, r));
+    begin_read(c, r, read, slot, planned);
+    ARRAY_FOR_EACH(const struct kv_span, gap, plan->gaps, plan->n_gaps)
+        request_gap(c, r, *gap, 0);
+}
+
+/* Begins a mixed read, if the read suits one and there is a permit and a free slot. */
+static void try_mixed_read(struct client *c, struct request *r, const struct mapped_read *read)
+{
+    const struct group *g = read->group;
+    const unsigned slot = read->is_mixed ? free_slot(&c->extents, PLAN_BUFFER_BYTES) : NO_SLOT;
+    if (slot == NO_SLOT || c->now_us >= g->permit.end_us || c->now_us < g->local.paused_until_us)
+        return;
+    begin_read(c, r, read, slot, mem_zalloc(sizeof(struct extent_read)));
+    request_gap(c, r, read->span, KV_MAP);
 }
 
 /* Returns the group of a local read whose member may serve maps, or NULL. */
@@ -141,7 +163,7 @@ static bool try_maps(struct client *c, struct request *r, struct mapped_read *re
  * the map, and a program's first reads of a file would otherwise all go to the node. */
 static bool is_worth_waiting(const struct client *c, const struct mapped_read *read)
 {
-    if (read->by_extents || read->span.to - read->span.from < MAP_WAIT_BYTES_MIN)
+    if (read->by_extents || read->span.to - read->span.from < LARGE_READ_BYTES)
         return false;
     if (read->has_plan)
         return c->now_us >= read->group->permit.end_us && c->extents.maps_in_flight;
@@ -149,8 +171,13 @@ static bool is_worth_waiting(const struct client *c, const struct mapped_read *r
     return w && w->awaited && !w->requests.futile;
 }
 
-static void wait_for_map(struct client *c, struct request *r)
+/* Lets a read that the maps do not serve wait for a map, or else tries a mixed read. */
+static void wait_or_mix(struct client *c, struct request *r, const struct mapped_read *read)
 {
+    if (!is_worth_waiting(c, read)) {
+        try_mixed_read(c, r, read);
+        return;
+    }
     request_move(c, r, REQUEST_WAITING, &c->extents.waiting);
     request_wake_at(c, r, r->asked_us + MAP_WAIT_US);
 }
@@ -171,8 +198,7 @@ void extent_reads_route(struct client *c, struct request *r)
         return;
     if (try_maps(c, r, &read)) {
         map_requests_consider(c, &read);
-        if (is_worth_waiting(c, &read))
-            wait_for_map(c, r);
+        wait_or_mix(c, r, &read);
     }
     maps_fit(c);
 }
@@ -185,8 +211,8 @@ static void route_waiting_reads(struct client *c)
     for (struct request *r = NULL; r != last;) {
         struct mapped_read read;
         request_ready(c, r = x->waiting);
-        if (try_maps(c, r, &read) && is_worth_waiting(c, &read))
-            wait_for_map(c, r);
+        if (try_maps(c, r, &read))
+            wait_or_mix(c, r, &read);
     }
     maps_fit(c);
 }
@@ -198,9 +224,9 @@ bool extent_reads_next(struct client *c, struct client_effect *ret_e)
     struct extent_reads *x = &c->extents;
     for (unsigned slot = 0; x->n_planned; slot++) {
         struct extent_read *read = x->reads[slot];
-        if (!read || read->is_given_out)
+        if (!read || read->state != READ_PLANNED)
             continue;
-        read->is_given_out = true;
+        read->state = READ_GIVEN_OUT;
         x->n_planned--;
         *ret_e = (struct client_effect){.kind = CLIENT_READ_EXTENTS, .slot = slot, .why = ""};
         ret_e->plan = &read->plan.disk;
@@ -245,7 +271,7 @@ void client_extents_read(struct client *c, unsigned slot, const uint8_t *buffer,
 {
     struct extent_reads *x = &c->extents;
     struct extent_read *read = x->reads[slot];
-    ASSERT(read && read->is_given_out);
+    ASSERT(read && read->state == READ_GIVEN_OUT);
     struct request *r = request_of(c, read->request_id);
     c->now_us = x->progress_us = MAX(c->now_us, now_us);
     x->history.last_read = buffer ? LAST_READ_GOOD : LAST_READ_FAILED;
@@ -272,12 +298,43 @@ static void take_gap(struct client *c, const struct request *gap)
         end_part(c, r, has_succeeded);
 }
 
-void extent_reads_take_reply(struct client *c, const struct request *r)
+/* Takes the bytes of the reply to a mixed read, and gives its extents to the disk. The reply's attributes say where the
+ * file ends. */
+static void take_mixed(struct client *c, const struct request *mixed)
 {
-    if (r->purpose == PURPOSE_GAP) {
-        take_gap(c, r);
+    struct extent_reads *x = &c->extents;
+    struct request *r = request_of(c, mixed->gap_of);
+    struct extent_read **slot = x->reads;
+    while (!*slot || (*slot)->request_id != mixed->gap_of)
+        slot++;
+    struct extent_plan *plan = &(*slot)->plan.disk;
+    bool has_succeeded = r && !mixed->err && mixed->reply.has_attr;
+    if (has_succeeded) {
+        const struct kv_attr *a = &mixed->reply.attr;
+        r->extents.len = MIN(r->extents.len, a->size - MIN(a->size, r->kv.offset));
+        r->reply = (struct kv_reply){.has_attr = true, .attr = *a, .more = mixed->reply.more};
+        has_succeeded = extent_plan_take_mixed(plan, mixed->reply.data, r->extents.data, r->extents.len);
+        x->progress_us = c->now_us;
+    }
+    if (has_succeeded && plan->n_parts) {
+        (*slot)->state = READ_PLANNED;
+        x->n_planned++;
         return;
     }
-    map_requests_ended(c, r);
-    route_waiting_reads(c);
+    mem_free(*slot);
+    *slot = NULL;
+    if (r)
+        end_part(c, r, has_succeeded);
+}
+
+void extent_reads_take_reply(struct client *c, const struct request *r)
+{
+    if (r->purpose == PURPOSE_MAP) {
+        map_requests_ended(c, r);
+        route_waiting_reads(c);
+    } else if (r->kv.flags & KV_MAP) {
+        take_mixed(c, r);
+    } else {
+        take_gap(c, r);
+    }
 }

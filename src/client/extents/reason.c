@@ -50,7 +50,7 @@ const char *client_extent_reason(const struct client *c, struct local_member mem
         return "small_cache: cache_size is below 512K";
     if (!local->token && !local->version)
         return "at_leader: the last read went to the leader, because this mount did not know the newest version of the "
-               "file. Usually another mount has changed the file in the last 10 s, or this mount has cache=none";
+               "file. Usually another mount keeps changing the file, or this mount has cache=none";
     if (!member.addr)
         return "no_local_member: no node of the file's group answers on this machine, in this network namespace";
     if (member.is_avoided)

@@ -240,7 +240,7 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
         return RGKV_IS_DIR;
     r->attr = m->attr;
     r->has_attr = true;
-    if (o->q->flags & KV_MAP) {
+    if (o->q->flags & KV_MAP && !o->q->length) {
         value_map(o->rows, o->q->shard, m, o->q->offset, out);
         return RGKV_OK;
     }
@@ -257,10 +257,14 @@ enum rgkv_err read_value(struct op *o, const struct meta *m, struct buf *out, st
     uint64_t offset = MIN(o->q->offset, m->attr.size), len = MIN(o->q->length, DATA_BYTES_MAX);
     len = MIN(len, m->attr.size - offset);
     const size_t before = out->len;
-    if (value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out).to) {
-        /* This is an ordinary reply, not a table error, because all members have the same lost bytes (P135). */
+    enum rgkv_err err = RGKV_OK;
+    if (o->q->flags & KV_MAP)
+        err = value_read_mixed(o->rows, o->q->shard, m, offset, len, out);
+    else if (value_read(o->rows, o->q->shard, m, m->attr.version, offset, len, out).to)
+        err = RGKV_DAMAGED; /* This is an ordinary reply, because all members have the same lost bytes (P135). */
+    if (err) {
         out->len = before;
-        return RGKV_DAMAGED;
+        return err;
     }
     r->more = offset + len < m->attr.size;
     r->omits_zeros = o->q->omits_zeros;

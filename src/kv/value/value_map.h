@@ -9,6 +9,11 @@
  * value has several generations, only the newest one is mapped. */
 void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, struct buf *out);
 
+/* Appends the reply to a mixed read of a range inside the value, and reads no extent that the reply names. DAMAGED: the
+ * range has lost bytes. BUSY: the range has too many pieces, and needs an ordinary read. */
+MUST_USE enum rgkv_err value_read_mixed(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset,
+                                        uint64_t len, struct buf *out);
+
 typedef bool row_filter(const void *arg, const struct data_id *id);
 /* True if a read of the chunk, which must begin below the tail, takes bytes from a row that `matches`. This reads no
  * extent either. */

@@ -5,6 +5,8 @@
  *
  * A small read takes its rows from the chunk's row list. Larger reads scan. A read inside a command scans too, because
  * the command's prefetch cannot foresee the list that the command's own writes will leave. */
+#include <stdlib.h>
+
 #include "base/mutant.h"
 #include "kv/fs/fs.h"
 #include "kv/value/value_map.h"
@@ -16,7 +18,8 @@
 #define MAP_RUNS_MAX 16u /* Of data between holes. Each run needs a scan. */
 
 struct mapping {
-    struct buf *out;
+    struct buf *out; /* An array of struct map_piece. */
+    uint64_t start;  /* The offset in the value from which their `from` counts. */
     unsigned n_pieces;
     size_t whole_bytes; /* Of the painted rows that have no extent. */
 };
@@ -33,7 +36,7 @@ struct row_read {
     uint32_t shard;
     uint64_t offset, end;
     uint8_t *out;
-    struct mapping *map; /* If not NULL, it takes the place of `out`. */
+    struct mapping *map; /* If not NULL, it takes the extents. `out` takes the other rows, or is NULL. */
     uint64_t chunk;      /* The chunk that is being painted; UINT64_MAX: none yet. */
     struct cover cover;  /* The bytes of that chunk that are painted, or not wanted. */
     bool by_key;         /* A scan only lists the rows, and reads those that show. */
@@ -85,17 +88,17 @@ static bool map_is_full(const struct mapping *map)
 
 static void paint_reference(struct row_read *r, const struct extent *e)
 {
-    uint32_t from = e->head & DATA_FROM, to = from + e->len, start = (uint32_t)(r->chunk * CHUNK % MAP_WINDOW_BYTES);
+    uint32_t from = e->head & DATA_FROM, to = from + e->len;
     struct chunk_span s = cover_gap(&r->cover, (struct chunk_span){from, to});
     for (; s.from < s.to && !map_is_full(r->map); s = cover_gap(&r->cover, (struct chunk_span){s.to, to})) {
-        const struct map_piece piece = {.from = start + s.from,
+        const struct map_piece piece = {.from = (uint32_t)(r->chunk * CHUNK + s.from - r->map->start),
                                         .len = s.to - s.from,
                                         .skip = s.from - from,
                                         .segment = e->segment,
                                         .offset = e->offset,
                                         .extent_len = e->len,
                                         .checksum = e->checksum};
-        map_piece_put(r->map->out, &piece);
+        buf_put(r->map->out, bytes_of(&piece, sizeof piece));
         r->map->n_pieces++;
     }
 }
@@ -106,7 +109,12 @@ static void paint_map(struct row_read *r, struct bytes key, struct bytes stored)
     struct reader in = reader_of(stored);
     struct extent e = {.head = read_le32(&in)};
     e.len = (uint32_t)in.rest.len;
-    if (extent_decode(key, stored, &e))
+    const bool is_extent = extent_decode(key, stored, &e);
+    if (!is_extent && r->out) {
+        paint(r, stored);
+        return;
+    }
+    if (is_extent)
         paint_reference(r, &e);
     else if (!cover_has(&r->cover, data_span(e.head, e.len)))
         r->map->whole_bytes += stored.len;
@@ -255,10 +263,9 @@ static unsigned layers_of(const struct meta *m, uint64_t at, struct layer ret_la
 }
 
 static struct kv_span rows_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
-                                uint64_t len, uint8_t *out)
+                                uint64_t len, uint8_t *out, struct mapping *map)
 {
-    struct row_read r = {
-        .rows = o, .shard = shard, .offset = offset, .end = offset + len, .out = out, .chunk = UINT64_MAX};
+    struct row_read r = {o, shard, offset, offset + len, out, map, .chunk = UINT64_MAX};
     struct layer layers[SHARED_MAX + 1];
     unsigned n = layers_of(m, at, layers);
     uint64_t first = offset / CHUNK, last = (r.end - 1) / CHUNK;
@@ -276,7 +283,7 @@ static struct kv_span rows_read(struct overlay *o, uint32_t shard, const struct 
 }
 
 static struct kv_span extents_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at,
-                                   uint64_t offset, uint64_t end, uint8_t *out)
+                                   uint64_t offset, uint64_t end, uint8_t *out, struct mapping *map)
 {
     struct kv_span lost = {0};
     while (offset < end) { /* Advances by at least one chunk, even if a node of the hole map is not cached. */
@@ -286,9 +293,25 @@ static struct kv_span extents_read(struct overlay *o, uint32_t shard, const stru
         uint64_t len = MIN(next * CHUNK, end) - offset;
         memset(out, 0, len);
         if (!hole)
-            lost = span_union(lost, rows_read(o, shard, m, at, offset, len, out));
+            lost = span_union(lost, rows_read(o, shard, m, at, offset, len, out, map));
         offset += len;
         out += len;
+    }
+    return lost;
+}
+
+/* As value_read(). With `map`, the bytes of extents stay zeros, and get pieces instead. */
+static struct kv_span range_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
+                                 uint64_t len, struct buf *out, struct mapping *map)
+{
+    offset = MIN(offset, m->attr.size);
+    len = MIN(len, m->attr.size - offset);
+    uint64_t rows_end = meta_rows_end(m), end = offset + len;
+    uint8_t *to = buf_grow(out, len);
+    const struct kv_span lost = extents_read(o, shard, m, at, offset, MIN(end, rows_end), to, map);
+    if (end > rows_end && len) {
+        uint64_t first = MAX(offset, rows_end);
+        memcpy(to + (first - offset), m->tail + (first - rows_end), end - first);
     }
     return lost;
 }
@@ -296,16 +319,7 @@ static struct kv_span extents_read(struct overlay *o, uint32_t shard, const stru
 struct kv_span value_read(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t at, uint64_t offset,
                           uint64_t len, struct buf *out)
 {
-    offset = MIN(offset, m->attr.size);
-    len = MIN(len, m->attr.size - offset);
-    uint64_t rows_end = meta_rows_end(m), end = offset + len;
-    uint8_t *to = buf_grow(out, len);
-    const struct kv_span lost = extents_read(o, shard, m, at, offset, MIN(end, rows_end), to);
-    if (end > rows_end && len) {
-        uint64_t first = MAX(offset, rows_end);
-        memcpy(to + (first - offset), m->tail + (first - rows_end), end - first);
-    }
-    return lost;
+    return range_read(o, shard, m, at, offset, len, out, NULL);
 }
 
 struct kv_span value_read_for_command(const struct value *v, uint64_t offset, uint64_t len, struct buf *out)
@@ -316,14 +330,54 @@ struct kv_span value_read_for_command(const struct value *v, uint64_t offset, ui
 
 /* ---- maps ---- */
 
+static struct map_piece *pieces_of(const struct mapping *map) { return (struct map_piece *)map->out->data; }
+
+static void pieces_put(const struct mapping *map, struct buf *out)
+{
+    for (unsigned i = 0; i < map->n_pieces; i++)
+        map_piece_put(out, &pieces_of(map)[i]);
+}
+
+/* Cuts the pieces' bytes out of the range, which is the end of `out` from `at` on, and appends the pieces. */
+static void mix(const struct mapping *map, struct buf *out, size_t at)
+{
+    struct map_piece *pieces = pieces_of(map);
+    const size_t len = out->len - at;
+    qsort(pieces, map->n_pieces, sizeof *pieces, map_piece_order);
+    out->len = at + pieces->from;
+    for (unsigned i = 0; i < map->n_pieces; i++) {
+        const size_t from = pieces[i].from + pieces[i].len, to = i + 1 < map->n_pieces ? pieces[i + 1].from : len;
+        memmove(out->data + out->len, out->data + at + from, to - from);
+        out->len += to - from;
+    }
+    pieces_put(map, out);
+    buf_put_le32(out, map->n_pieces);
+}
+
+enum rgkv_err value_read_mixed(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, uint64_t len,
+                               struct buf *out)
+{
+    struct buf pieces = {0};
+    struct mapping map = {&pieces, offset};
+    const size_t at = out->len;
+    const bool has_lost_bytes = range_read(o, shard, m, m->attr.version, offset, len, out, &map).to;
+    if (map.n_pieces)
+        mix(&map, out, at);
+    buf_release(&pieces);
+    if (has_lost_bytes)
+        return RGKV_DAMAGED;
+    return map_is_full(&map) || (map.n_pieces && out->len - at >= len) ? RGKV_BUSY : RGKV_OK;
+}
+
 void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t offset, struct buf *out)
 {
     struct layer layers[SHARED_MAX + 1];
     if (!o->table->ops->unresolved || offset >= meta_rows_end(m) || !layers_of(m, m->attr.version, layers))
         return;
-    struct mapping map = {.out = out};
+    struct buf pieces = {0};
+    struct mapping map = {&pieces, offset - offset % MAP_WINDOW_BYTES};
     uint64_t end = MIN(meta_rows_end(m), (uint64_t)layers->high * CHUNK);
-    end = MIN(end, offset - offset % MAP_WINDOW_BYTES + MAP_WINDOW_BYTES);
+    end = MIN(end, map.start + MAP_WINDOW_BYTES);
     for (unsigned runs = 0; offset < end && runs < MAP_RUNS_MAX && !map_is_full(&map) && !(o->cold && o->missed);) {
         uint32_t first = (uint32_t)(offset / CHUNK);
         bool hole = chunk_is_hole(o, shard, m, first);
@@ -334,6 +388,8 @@ void value_map(struct overlay *o, uint32_t shard, const struct meta *m, uint64_t
         runs += !hole;
         offset = r.end;
     }
+    pieces_put(&map, out);
+    buf_release(&pieces);
 }
 
 bool value_shows_row(struct overlay *o, uint32_t shard, const struct meta *m, uint32_t chunk, row_filter *matches,

@@ -25,7 +25,7 @@ void metrics_count_reply(struct node *n, const struct msg *m)
 
 void metrics_count_read(struct node *n, const struct kv_request *q, const struct kv_reply *reply)
 {
-    if (q->op == KV_GET && !(q->flags & KV_MAP) && !reply->err)
+    if (q->op == KV_GET && (q->length || !(q->flags & KV_MAP)) && !reply->err)
         n->metrics.bytes[TRAFFIC_READ] += reply->data.len;
 }
 

@@ -96,7 +96,7 @@ static bool serve(struct node *n, struct replica *r, struct local_read *l)
     struct msg m;
     m.kind = MSG_KV_REPLY;
     buf_clear(&n->scratch);
-    prefetch_reader *reader = l->request.flags & KV_MAP ? read_map : prefetch_read_keys;
+    prefetch_reader *reader = l->request.flags & KV_MAP && !l->request.length ? read_map : prefetch_read_keys;
     enum rgkv_err err = prefetch_read(n, r, reader, &l->request, &l->prefetch, &m.kv_reply);
     if (err == RGKV_PENDING)
         return false;

@@ -51,6 +51,9 @@ check "a guest that keeps writing reads the right bytes, and reads extents" gues
 dd if="$work/data" of="$work/v/unaligned" bs=1000000 conv=fsync status=none
 check "a file of unaligned writes is read from extents, too" wait_until 40 reads_unaligned_from_extents
 
+check "an aged image is read right, partly from extents" \
+    python3 -B "$top_srcdir/tests/system/shared/aged_reads.py" "$work/a/disks" "$work/v"
+
 check "the mount is upgraded in place" "${mount_env[@]}" "$rgkvfs" upgrade "$work/v"
 check "it reads extents again" wait_until 40 reads_extents
 overwrite "$work/a/disks" 2

@@ -118,7 +118,8 @@ static void the_fetch_of_a_long_scan_begins_at_a_late_miss(void **state)
     first_uncached = ROWS - 1;
     scan_rows(0, ROWS, 0, &seen);
     fetch_misses();
-    assert_true(fetched_seek(&overlay.fetched, rowkey_bytes(&last), &c));
+    assert_true(fetched_seek(&overlay.fetched, rowkey_bytes(&last), false, &c));
+    assert_false(fetched_seek(&overlay.fetched, rowkey_bytes(&last), true, &c));
 }
 
 static void a_damaged_range_is_not_taken_for_a_short_one(void **state)
