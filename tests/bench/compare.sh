@@ -4,7 +4,7 @@
 #
 #     compare.sh [--mount] [ROUNDS [SECONDS [PEER…]]]     default: each figure is the median of 3 rounds of 5 s
 #
-#     --mount  Only the second table. `--mount 3 2` takes about two minutes.
+#     --mount  Only the second table. `--mount 3 1` takes about five minutes.
 #     PEER     etcd, zookeeper or redis. Default: all.
 #
 # The systems take turns. In the first table, each gets three forms of load: one request at a time, 256 in flight on one
@@ -21,7 +21,8 @@
 #
 # The second table shows what a program sees: 1, 16 and 256 threads use files on one mount, or keys of etcd. One load
 # generator drives both, with the same keys and values (thread_bench.c). A mount answers repeated gets from its cache,
-# under leases that keep them linearizable, so another row has `cache=none`, where each get asks the cluster.
+# under leases that keep them linearizable, so another row has `cache=none`, where each get asks the cluster. Further
+# rows have a directory for each thread, a mount that does nothing, and the optimised build that RGKVFS_OLD names.
 #
 # Redis runs with `appendfsync always`. The row of a missing program is left out:
 #
@@ -38,7 +39,7 @@ peers=("${@:3}")
 for peer in "${peers[@]}"; do
     [[ $peer =~ ^(etcd|zookeeper|redis)$ ]] || die "$peer is not a peer: etcd, zookeeper or redis"
 done
-limit $((rounds * (seconds + 8) * 42 + 200))
+limit $((rounds * (seconds + 8) * 100 + 200))
 value_bytes=256
 keys=10000
 ulimit -n 8192
@@ -122,22 +123,36 @@ rgkvfs_load() {
         sed -n 's/.* ops_per_s=\([0-9]*\) .* errors=0$/\1/p'
 }
 
-# ---- SYSTEM_load put|get THREADS does the same for the second table. ----
+# ---- SYSTEM_load create|put|append|get THREADS does the same for the second table. ----
 
-threads_load() { "$builddir/tests/bench/thread-bench" "$@" "$seconds" "$value_bytes"; }
+threads_load() { "$builddir/tests/bench/thread-bench" "${@:1:3}" "$seconds" "$value_bytes" "${@:4}"; }
 etcd_threads_load() { threads_load "${etcd_leader##*:}" "$@"; }
 mount_load() { threads_load "$work/cached/cached" "$@"; }
+apart_load() { threads_load "$work/cached/apart" "$@" apart; }
+idle_load() { threads_load "idle:$work/idle" "$@"; }
+old_load() { threads_load "$work/old/old" "$@"; }
 uncached_mount_load() { threads_load "$work/uncached/uncached" "$@"; }
 # Each mount has its own directory, so that its puts recall no lease of the other mount.
 mounts_start() {
-    mount_start cached && mount_start uncached cache=none && mkdir "$work/cached/cached" "$work/uncached/uncached" ||
-        die "no mounts"
+    mount_start cached && mount_start uncached cache=none &&
+        mkdir "$work"/{cached/cached,cached/apart,uncached/uncached,idle} || die "no mounts"
+}
+# Starts a second cluster. The helpers of lib.sh address that one from now on.
+old_start() {
+    local node ports
+    read -ra ports < <(free_ports 3)
+    rgkvd=$(realpath "$RGKVFS_OLD/rgkvd") rgkvfs=$(realpath "$RGKVFS_OLD/rgkvfs") RGKVFS_KEY=$work/key-old
+    controllers=127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}
+    for node in 4 5 6; do node_addr[n_nodes = node]=127.0.0.1:${ports[node - 4]} && node_start $node; done
+    mount_start old 2>/dev/null && echo "101 ${controllers//,/ }" >"$work/old/.ctrl/join" && settled old &&
+        mkdir "$work/old/old" || die "the old cluster does not start"
 }
 
 # ---- the tables ----
 
 measure() { # SYSTEM OP FORM
     local rate form
+    [ "$1 $2" != "etcd_threads append" ] || { echo none >>"$work/figures $*" && return; }
     read -ra form <<<"$3"
     rate=$("$1_load" "$2" "${form[@]}") && [ "${rate:-0}" -gt 0 ] || die "$1 fails: $2 $3"
     echo "$*: $rate" >&2
@@ -147,23 +162,26 @@ median() { # SYSTEM OP FORM
     sort -n "$work/figures $*" | sed -n "$(((rounds + 1) / 2))p" |
         sed ':a; s/\([0-9]\)\([0-9]\{3\}\)\($\|,\)/\1,\2\3/; ta'
 }
+slashed() { paste -sd / | sed 's|/| / |g'; }
 
-# table HEADINGS: measures each of $systems with each of $forms, and prints the medians.
+# table HEADINGS: measures each of $systems with each of $ops and $forms, and prints the medians.
 table() {
     local round op form system line
     for ((round = 0; round < rounds; round++)); do
-        for op in put get; do
+        for op in "${ops[@]}"; do
             for form in "${forms[@]}"; do
-                for system in "${systems[@]}"; do measure "$system" $op "$form"; done
+                for system in "${systems[@]}"; do measure "$system" "$op" "$form"; done
             done
         done
     done
     echo "$(date +%F), $(nproc) cores, $value_bytes-byte values, median of $rounds rounds of $seconds s"
-    echo "| puts / gets a second | $1 |"
+    echo "| $(printf '%ss\n' "${ops[@]}" | slashed) a second | $1 |"
     echo "| --- | --- | --- | --- |"
     for system in "${systems[@]}"; do
         line="| ${title[$system]} |"
-        for form in "${forms[@]}"; do line+=" $(median "$system" put "$form") / $(median "$system" get "$form") |"; done
+        for form in "${forms[@]}"; do
+            line+=" $(for op in "${ops[@]}"; do median "$system" "$op" "$form"; done | slashed) |"
+        done
         echo "$line"
     done
 }
@@ -182,12 +200,17 @@ rgkvfs_start
 systems+=(rgkvfs)
 title[rgkvfs]="rgkvfs $(git -C "$top_srcdir" rev-parse --short HEAD 2>/dev/null)"
 
+ops=(put get)
 forms=("1 1" "1 256" "256 1") # Connections, and requests in flight on each.
 [ -n "$only_mount" ] || { table "one request at a time | 256 on one connection | 256 connections" && echo; }
 
 mounts_start
+[ -z "${RGKVFS_OLD:-}" ] || { old_start && title[old]="$("$rgkvfs" --version | head -n 1), through a mount"; }
+ops=(create put append get)
 forms=(1 16 256)
-systems=(${title[etcd]:+etcd_threads} mount uncached_mount)
+systems=(${title[etcd]:+etcd_threads} mount apart uncached_mount ${title[old]:+old} idle)
+title[apart]="the same, a directory for each thread"
+title[idle]="a mount that does nothing"
 title[etcd_threads]=${title[etcd]:-}
 title[mount]="${title[rgkvfs]}, through a mount"
 title[uncached_mount]="${title[rgkvfs]}, through a mount with \`cache=none\`"

@@ -1,10 +1,12 @@
 """The loads, the meter and the bounds of terabytes.sh. Each command is a function of COMMANDS."""
 import concurrent.futures
+import contextlib
 import json
 import os
 import random
 import statistics
 import sys
+import tempfile
 import time
 
 from checked import expect_file, write_whole
@@ -151,10 +153,20 @@ def node_counters(pid):
             "cpu": ticks / os.sysconf("SC_CLK_TCK")}
 
 
+def device_written():
+    """The bytes that the nodes' block device has taken, from all programs. A process's own counter may be far higher,
+    because it counts each dirty folio whole. Without a block device, as on tmpfs, the result is 0."""
+    device = os.stat(tempfile.gettempdir()).st_dev
+    path = f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat"
+    with contextlib.suppress(FileNotFoundError), open(path) as file:
+        return int(file.read().split()[6]) * 512
+    return 0
+
+
 def shared_counters():
     with open("/proc/net/dev") as file:
         sent = next(int(line.split()[1]) for line in file if line.split()[0] == "lo:")
-    return {"sent": sent / MIB, "seconds": time.monotonic()}
+    return {"sent": sent / MIB, "device": device_written() / MIB, "seconds": time.monotonic()}
 
 
 def counters(*pids):
@@ -180,8 +192,8 @@ def cost(step, before_path, *pids):
 
 
 def print_table(pairs):
-    columns = {"written": "MiB written", "read": "MiB read", "sent": "MiB sent", "cpu": "processor s",
-               "memory": "MiB of memory", "seconds": "seconds"}
+    columns = {"written": "MiB written", "device": "MiB to the device", "read": "MiB read", "sent": "MiB sent",
+               "cpu": "processor s", "memory": "MiB of memory", "seconds": "seconds"}
     print(f"{'N and 10 N':24}" + "".join(f"{title:>18}" for title in columns.values()))
     for pair in pairs:
         cells = (f"{c[name]:9.{int(c[name] < 100 and name != 'memory')}f}" for name in columns for c in pair)
