@@ -218,6 +218,7 @@
     X(giveup,                "a client keeps its stream after it gave up on a change")                           \
     X(renewany,              "the leases of an old stream go on in a new one")                                   \
     X(unsuspended,           "a client uses a lease while its own change is in flight")                          \
+    X(own_name_unsuspended,  "a client answers for a name while its own change of that name is in flight")       \
     X(ownversion,            "an old row is named by its own version, not by the revision that ended it")        \
     X(moveforgets,           "a shard moves without its snapshots")                                              \
     X(nooldest,              "a dropped snapshot can still be read")                                             \

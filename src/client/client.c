@@ -107,6 +107,27 @@ void client_lock_out(struct client *c, bool locked_out)
         shorten_deadline(c, r, r->wake_us);
 }
 
+/* Lets a listing wait briefly until the group's lease stream has begun. Without leases, `ls -l` on a mount that was idle
+ * would need a round trip for each name. */
+static void await_stream(struct client *c, struct request *r)
+{
+    const struct ctrl_shard *s = r->state == REQUEST_READY ? route_shard(c, r->kv.shard) : NULL;
+    if (!s || !s->holder || !cache_stream_is_starting(c->cache, s->holder, c->now_us))
+        return;
+    request_move(c, r, REQUEST_WAITING, &c->listings);
+    request_wake_at(c, r, r->asked_us + CLIENT_STREAM_WAIT_US);
+}
+
+/* Sends the waiting listings whose stream has begun. */
+static void resume_listings(struct client *c)
+{
+    struct request *last = c->listings ? c->listings->prev : NULL;
+    for (struct request *r = NULL; r != last;) {
+        request_ready(c, r = c->listings);
+        await_stream(c, r);
+    }
+}
+
 uint64_t client_submit(struct client *c, const struct client_request *q, uint64_t now_us)
 {
     client_advance(c, now_us);
@@ -130,6 +151,8 @@ uint64_t client_submit(struct client *c, const struct client_request *q, uint64_
     view_start(c, r);
     if (may_be_local)
         extent_reads_route(c, r);
+    if (r->cache.reads && r->cache.began && r->kv.op == KV_LIST)
+        await_stream(c, r);
     return id;
 }
 
@@ -294,6 +317,7 @@ static bool start_hold_notice(struct client *c)
 bool client_next(struct client *c, struct client_effect *ret_e)
 {
     client_advance(c, c->now_us);
+    resume_listings(c);
     for (;;) {
         if (next_link(c, ret_e) || next_done(c, ret_e) || next_notice(c, ret_e) || next_recall(c, ret_e))
             return true;

@@ -4,6 +4,7 @@
 #include "kv/read_facts.h"
 
 #include "kv/cache/recorder.h"
+#include "kv/root.h"
 #include "kv/txn/reserve.h"
 
 struct fact_walk {
@@ -11,7 +12,7 @@ struct fact_walk {
     struct buf *out;
     bool inside;   /* The request may see the inode at `dentry`. */
     bool spoiled;  /* The walk has met something that an open rename has locked. */
-    bool is_batch; /* The listing is the batch of a KV_GET. */
+    bool has_page; /* A listing's facts say which range of names they cover. */
     struct bytes dentry;
     struct meta meta; /* Of `dentry`. Its inode number is 0 at the root. */
     uint8_t room[KEY_BYTES_MAX];
@@ -87,13 +88,11 @@ static bool visit_key(struct fact_walk *w, struct bytes key)
 
 /* ---- listings ---- */
 
-static bool has_locked_child(struct fact_walk *w)
+static bool has_locked_child(const struct kv *k, uint32_t shard, struct bytes prefix)
 {
-    const struct kv *k = w->op->k;
-    struct bytes prefix = dir_prefix(&w->meta, w->dentry, w->room);
     for (unsigned n = 0; n < k->n_intents; n++) {
         const struct kv_intent *i = &k->intents[n].head;
-        if (i->shard == w->op->q->shard && !i->releases && bytes_eq(key_parent(i->key), prefix))
+        if (i->shard == shard && !i->releases && bytes_eq(key_parent(i->key), prefix))
             return true;
     }
     return false;
@@ -102,7 +101,7 @@ static bool has_locked_child(struct fact_walk *w)
 static void visit_children(struct fact_walk *w, bool more)
 {
     struct fact f, end = {.kind = more ? FACT_PAGE : FACT_LAST_PAGE, .key = w->meta.attr.ino};
-    w->spoiled |= has_locked_child(w);
+    w->spoiled |= has_locked_child(w->op->k, w->op->q->shard, dir_prefix(&w->meta, w->dentry, w->room));
     for (struct reader r = reader_of(buf_bytes(&w->op->k->recorder->children)); r.ok && r.rest.len;) {
         fact_read(&r, &f);
         if (f.kind == FACT_NAME) {
@@ -111,8 +110,28 @@ static void visit_children(struct fact_walk *w, bool more)
         }
         fact_put(w->out, &f);
     }
-    if (!w->is_batch && (!more || end.name.len))
+    if (w->has_page && (!more || end.name.len))
         fact_put(w->out, &end);
+}
+
+/* Turns the children of a listing of the root into facts. Each name there has a lease of its own, so no page is needed.
+ * The node hides or renames the names that begin like the list of keys, so those get no facts. */
+static void visit_root_children(struct kv *k)
+{
+    bool is_leasable = false, is_shown = false;
+    struct fact f;
+    for (struct reader r = reader_of(buf_bytes(&k->recorder->children)); r.ok && r.rest.len;) {
+        fact_read(&r, &f);
+        if (f.kind == FACT_SHARD) {
+            is_leasable = !txn_blocks_leases(k, (uint32_t)f.key) && !has_locked_child(k, (uint32_t)f.key, BYTES_EMPTY);
+            is_shown = true;
+        } else if (f.kind == FACT_NAME) {
+            is_shown = !bytes_starts(f.name, bytes_str(KEY_LIST_FILE));
+            f.key = lease_key_of_root_name(f.name);
+        }
+        if (is_leasable && is_shown)
+            fact_put(&k->recorder->read, &f);
+    }
 }
 
 /* ---- the read ---- */
@@ -120,7 +139,7 @@ static void visit_children(struct fact_walk *w, bool more)
 static bool is_name(struct bytes name) { return kv_key_check(name) == RGKV_OK && !memchr(name.data, '/', name.len); }
 
 /* Appends the facts of a read. Appends nothing and returns false if some of them might be wrong. */
-static bool facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply *r, bool is_batch)
+static bool facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply *r, bool has_page)
 {
     const struct kv_request *q = o->q;
     struct fact_walk w;
@@ -128,7 +147,7 @@ static bool facts_collect(struct op *o, enum rgkv_err err, const struct kv_reply
     w.out = &o->k->recorder->read;
     w.inside = !q->within;
     w.spoiled = false;
-    w.is_batch = is_batch;
+    w.has_page = has_page;
     size_t before = w.out->len;
     w.meta.attr = (struct kv_attr){.type = KV_DIR};
     bool reached = visit_key(&w, q->key);
@@ -150,17 +169,19 @@ static enum rgkv_err read_noting(struct op *o, bool notes_children, struct buf *
     buf_clear(&recorder->children);
     recorder->notes_children = notes_children;
     recorder->values_left = o->q->batch_files;
+    recorder->takes_tiny_values = !o->q->key.len;
     recorder->value_bytes_left = READ_BATCH_BYTES_MAX;
     enum rgkv_err err = read_execute(o, out, r);
     recorder->notes_children = false;
     return err;
 }
 
-/* Appends the batch of a KV_GET, which is the facts of a listing of the key's directory. An unreadable row there drops
- * only the batch, because the program has not asked for that file. */
-static void batch_collect(const struct op *get)
+/* Appends the batch of a KV_GET or a KV_STAT, which is the facts of a listing of the key's directory. An unreadable row
+ * there drops only the batch, because the program has not asked for that file. */
+static void batch_collect(const struct op *read)
 {
-    const struct kv_request *q = get->q;
+    const struct kv_request *q = read->q;
+    const bool has_values = q->op == KV_GET;
     const struct kv_request list = {.op = KV_LIST,
                                     .client = q->client,
                                     .shard = q->shard,
@@ -168,16 +189,16 @@ static void batch_collect(const struct op *get)
                                     .acls = q->acls,
                                     .follows = q->follows,
                                     .key = key_parent(q->key),
-                                    .list_after = q->list_after,
+                                    .list_after = has_values ? q->list_after : BYTES_EMPTY,
                                     .within = q->within,
-                                    .batch_files = q->batch_files,
+                                    .batch_files = has_values ? q->batch_files : 0,
                                     .list.names_max = q->batch_files};
-    struct op o = {.k = get->k, .rows = get->rows, .q = &list};
+    struct op o = {.k = read->k, .rows = read->rows, .q = &list};
     struct buf page = {0};
     struct kv_reply reply = {0};
     op_lookup(&o);
-    if (!read_noting(&o, true, &page, &reply))
-        facts_collect(&o, RGKV_OK, &reply, true);
+    if (!read_noting(&o, true, &page, &reply) && (has_values || !reply.more))
+        facts_collect(&o, RGKV_OK, &reply, !has_values);
     kv_take_read_error(o.k);
     buf_release(&page);
 }
@@ -186,9 +207,14 @@ enum rgkv_err read_with_facts(struct op *o, struct buf *out, struct kv_reply *r)
 {
     const struct kv_request *q = o->q;
     bool wanted = q->lease.len && q->key.len && q->op != KV_TIME && !txn_blocks_leases(o->k, q->shard);
-    enum rgkv_err err = op_redirect_if_moved(o, read_noting(o, wanted && !(q->flags & KV_PATH_LOOKUP), out, r));
-    bool has_facts = wanted && err != RGKV_ELSEWHERE && err != RGKV_INVALID && facts_collect(o, err, r, false);
-    if (has_facts && !err && q->op == KV_GET && q->batch_files)
+    bool of_root = q->lease.len && !q->key.len && q->op == KV_LIST && !q->within;
+    bool notes_children = (wanted || of_root) && !(q->flags & KV_PATH_LOOKUP);
+    enum rgkv_err err = op_redirect_if_moved(o, read_noting(o, notes_children, out, r));
+    if (of_root && !err && !o->rows->err)
+        visit_root_children(o->k);
+    bool has_facts = wanted && err != RGKV_ELSEWHERE && err != RGKV_INVALID && facts_collect(o, err, r, true);
+    bool may_have_batch = q->op == KV_STAT ? !err || err == RGKV_NOT_FOUND : !err && q->op == KV_GET;
+    if (has_facts && may_have_batch && q->batch_files)
         batch_collect(o);
     return err;
 }

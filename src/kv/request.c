@@ -107,11 +107,12 @@ static bool hold_fields_fit(const struct kv_request *q)
 
 static bool by_number(struct bytes key) { return key.len && key.data[0] == '/'; }
 
-/* True if the request may carry a batch. The access gate checks only the key of a GET, not its siblings. A GET must
- * therefore name its directory by inode number, which the state machine confines itself. */
+/* True if the request may carry a batch. The access gate checks only the key of a GET or a STAT, not its siblings. The
+ * key must therefore name its directory by inode number, which the state machine confines itself. */
 static bool batch_fields_fit(const struct kv_request *q)
 {
-    bool of_siblings = q->op == KV_GET && by_number(key_parent(q->key)) && q->list_after.len <= KEY_COMPONENT_BYTES_MAX;
+    bool of_siblings = (q->op == KV_GET || q->op == KV_STAT) && by_number(key_parent(q->key)) &&
+                       q->list_after.len <= KEY_COMPONENT_BYTES_MAX;
     return q->batch_files <= READ_BATCH_FILES_MAX && q->lease.len && (q->op == KV_LIST || of_siblings);
 }
 

@@ -122,7 +122,7 @@ struct kv_local_read {
     uint64_t version; /* GET with kv_by_number: the reply shows exactly this version of the file, or is an error. */
 };
 
-/* Hints from the caller of a GET to the client engine. They are never sent. */
+/* Hints from the caller of a GET or a STAT to the client engine. They are never sent. */
 struct kv_read_hints {
     uint64_t file_bytes; /* The size of the file, or 0 if the caller does not know it. */
     /* The caller can handle a reply that arrives after another reply with a newer version of the file. Only then may
@@ -131,6 +131,9 @@ struct kv_read_hints {
     /* The caller's own client holds the file (P154). Neither the cache nor the local node may answer, because they may
      * have the unfinished value. */
     bool is_held;
+    /* STAT: the caller shows a directory's times as if its own buffered creations were stored, and ignores its version.
+     * The cache may then answer while such creations are in flight (P166). */
+    bool foresees_creations;
 };
 
 static inline bool kv_flags_ask_hole_map(uint32_t flags) { return (flags & KV_HOLE_MAP) == KV_HOLE_MAP; }
@@ -188,8 +191,9 @@ struct kv_request {
     uint64_t n_numbers;      /* NUMBERS */
     uint64_t reports_hash;   /* LOCK_RENEW: see lock/protocol.h. */
     uint64_t offset, length; /* GET */
-    /* GET, LIST with `lease`: the maximum number of small files whose values the facts include (cache/facts.h). The
-     * sender's view must have FORMAT_KEYS, but the group need not. */
+    /* GET, LIST with `lease`: the maximum number of small files whose values the facts include (cache/facts.h).
+     * STAT: the size of the largest directory whose listing they include. The sender's view must have FORMAT_KEYS, but
+     * the group need not. */
     uint64_t batch_files;
     struct {
         uint64_t names_max; /* 0: a full page. */
@@ -205,7 +209,7 @@ struct kv_request {
     struct kv_target target;        /* RENAME_TARGET */
     struct kv_local_read local;     /* GET, STAT, LIST, XATTR_GET and XATTR_LIST */
     struct kv_opened opened;        /* Only if kv_changes_contents(). */
-    struct kv_read_hints hints;     /* GET */
+    struct kv_read_hints hints;     /* GET, STAT */
 };
 
 static inline bool kv_is_local_read(const struct kv_request *q) { return q->local.token || q->local.version; }

@@ -48,7 +48,7 @@ static struct slots slots_of(struct kv_request *q)
 {
     struct slots s = {&q->client, &q->seq, &q->floor, &q->born_us, &q->version, &q->offset, &q->length, (uint64_t *)&q->atime_ns,
                       q->op == KV_RENAME_TARGET && q->large ? &q->target.skipped : &q->root_changes};
-    if (q->op == KV_GET || q->op == KV_LIST)
+    if (q->op == KV_GET || q->op == KV_LIST || q->op == KV_STAT)
         s.last = &q->batch_files;
     if (q->flags & KV_AS_INO)
         s.length = &q->new_ino;

@@ -251,7 +251,7 @@ static struct kv_request random_kv_request(struct prng *p, struct arena *a, bool
         q.target.version = random_number(p);
         q.target.base = random_number(p);
         uint64_t *last = q.op == KV_RENAME_TARGET && q.large ? &q.target.skipped : &q.root_changes;
-        *(q.op == KV_GET || q.op == KV_LIST ? &q.batch_files : last) = random_number(p);
+        *(q.op == KV_GET || q.op == KV_LIST || q.op == KV_STAT ? &q.batch_files : last) = random_number(p);
     }
     q.fs_snapshot = q.flags & 2 ? random_number(p) : 0;
     if (q.flags & 4)

@@ -103,7 +103,7 @@ void ops_reply_getattr(struct call *c)
     else if (c->node->orphan)
         reply_absent(c);
     else
-        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT}, getattr_done);
+        call_ask_node(c, c->node, &(struct kv_request){.op = KV_STAT, .hints.foresees_creations = true}, getattr_done);
 }
 
 static void getattr_closed(struct call *c, enum rgkv_err err, const char *why)

@@ -166,6 +166,7 @@ static void lookup_ask(struct name_call *c, enum kv_op op, call_done *done)
         return;
     }
     q.key = key_bytes_of(&k);
+    q.hints.foresees_creations = true;
     q.hints.is_held = op == KV_GET && n && n->has_hold;
     call_ask(&c->call, &q, done);
 }

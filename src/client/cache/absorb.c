@@ -4,9 +4,11 @@
  *
  * An own change suspends the leases that it is likely to touch, and its reply updates them (P46). A lease that it
  * touches unexpectedly is recalled like any other. If several own changes of a file overlap in time, their order is
- * unknown, and the lease ends. Patches are the exception, because their replies show the order. */
+ * unknown, and the lease ends. Patches are one exception, because their replies show the order. Changes of different
+ * names in a directory are the other, because their order does not matter (P166). */
 #include "base/mutant.h"
 #include "client/cache/cache_internal.h"
+#include "kv/rights.h"
 
 #define STREAMED_BYTES_MIN (256u << 10)
 
@@ -28,9 +30,23 @@ static void suspend(struct cache *k, struct cache_ticket *t, uint64_t key)
         read_recall_put(&k->suspended, &(struct read_recall){.kind = RECALL_KEY, .key = key});
 }
 
+/* Suspends the leases of the key's file and, unless the request only reads that file, of its directory. Returns the
+ * changed name if that is certain. A path could lead elsewhere by the time of the change, and so could a number. */
+static struct changed_name suspend_key(struct cache *k, struct cache_ticket *t, const struct kv_request *q,
+                                       struct bytes key, bool is_source)
+{
+    const struct resolved found = cache_resolve_key(k, key);
+    struct changed_name changed;
+    suspend(k, t, is_source ? 0 : found.parent);
+    suspend(k, t, found.ino);
+    const bool may_follow_number = q->flags & KV_IF_INO && !(q->flags & KV_HERE);
+    const bool is_certain = !is_source && !may_follow_number && names_child(key, &changed.dir, &changed.name);
+    return is_certain ? changed : (struct changed_name){0};
+}
+
 void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticket *ret_t)
 {
-    *ret_t = (struct cache_ticket){.reads = cache_knows_read(q)};
+    *ret_t = (struct cache_ticket){.reads = cache_knows_read(q) || cache_lists_root(q)};
     if (!k->options.bytes_max || !(ret_t->reads || (changes_files(q->op) && q->key.len)))
         return;
     ret_t->began = ++k->time;
@@ -38,16 +54,12 @@ void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticke
         return;
     if (q->flags & KV_IF_INO)
         suspend(k, ret_t, q->ino);
-    if (!kv_by_number(q)) {
-        struct resolved first = cache_resolve_key(k, q->key);
-        suspend(k, ret_t, first.parent);
-        suspend(k, ret_t, first.ino);
-    }
-    if (kv_has_key2(q)) {
-        struct resolved second = cache_resolve_key(k, q->key2);
-        suspend(k, ret_t, q->flags & KV_CLONE ? 0 : second.parent);
-        suspend(k, ret_t, second.ino);
-    }
+    if (!kv_by_number(q))
+        ret_t->names[0] = suspend_key(k, ret_t, q, q->key, false);
+    if (kv_has_key2(q))
+        ret_t->names[1] = suspend_key(k, ret_t, q, q->key2, q->flags & KV_CLONE);
+    if (kv_has_key2(q) && ret_t->names[0].dir != ret_t->names[1].dir) /* One name may lead to the other directory. */
+        ret_t->names[0].dir = ret_t->names[1].dir = 0;
     if (ret_t->lease.n_suspended) {
         ret_t->change = q;
         DL_APPEND(k->changes, ret_t);
@@ -62,6 +74,7 @@ struct intake {
     const struct kv_request *q;
     const struct kv_reply *reply;
     struct cache_stream *stream;
+    uint32_t shard;                 /* Of the next fact. */
     bool newest;                    /* No recall is newer than the facts, and none is missing. */
     bool named[SUSPENDED_KEYS_MAX]; /* A fact about that suspended key was taken. */
     uint64_t last_inode;            /* The key of the last FACT_ATTR, if that was taken. */
@@ -74,6 +87,17 @@ static bool is_ordered_patch(const struct intake *in, const struct cache_entry *
     return in->q->op == KV_PATCH && !r->err && r->base_before && r->attr.ino == e->key && e->attr.type == KV_FILE;
 }
 
+/* True if this change and all others in flight change only names of that directory, and none changes a name of this
+ * one. Of two changes that conflict, the first to end sees the other here, and ends the lease. */
+static bool commutes(const struct intake *in, uint64_t dir)
+{
+    const struct cache_ticket *t = in->ticket;
+    ARRAY_FOR_EACH(const struct changed_name, changed, t->names, ARRAY_LEN(t->names))
+        if (changed->dir == dir && !own_changes_spare(in->k, dir, changed->name))
+            return false;
+    return ticket_changes_name_in(t, dir);
+}
+
 static bool may_take(struct intake *in, uint64_t key)
 {
     const struct cache_ticket *t = in->ticket;
@@ -82,9 +106,9 @@ static bool may_take(struct intake *in, uint64_t key)
         if (t->lease.suspended[i] != key)
             continue;
         const struct cache_entry *e = entry_find(in->k, key);
-        bool held = entry_is_leased(e) && e->stream == in->stream && e->shard == in->q->shard;
+        bool held = entry_is_leased(e) && e->stream == in->stream && e->shard == in->shard;
         bool alone = s->n_in_flight == 1 && s->changed == t->began;
-        in->named[i] = alone ? held || in->newest : held && is_ordered_patch(in, e);
+        in->named[i] = alone ? held || in->newest : held && (is_ordered_patch(in, e) || commutes(in, key));
         return in->named[i];
     }
     return in->newest && s->n_in_flight == 0 && (s->changed < t->began || MUTANT(ownlate));
@@ -118,9 +142,16 @@ static void take_page(struct intake *in, struct cached_dir *dir, const struct fa
 
 static void take_fact(struct intake *in, const struct fact *f)
 {
-    if (f->kind == FACT_VALUE) {
-        if (f->key && f->key == in->last_inode)
-            batches_take_value(in->k, in->q, entry_find(in->k, f->key), f->value);
+    if (f->kind == FACT_SHARD) {
+        in->shard = (uint32_t)f->key;
+        return;
+    }
+    if (f->kind == FACT_VALUE || f->kind == FACT_ACL) {
+        struct cache_entry *e = f->key && f->key == in->last_inode ? entry_find(in->k, f->key) : NULL;
+        if (e && f->kind == FACT_VALUE)
+            batches_take_value(in->k, in->q, e, f->value);
+        else if (e)
+            entry_set_xattr(in->k, e, bytes_str(ACL_ACCESS_XATTR), RGKV_OK, f->value);
         return;
     }
     bool taken = may_take(in, f->key);
@@ -130,8 +161,11 @@ static void take_fact(struct intake *in, const struct fact *f)
         entry_unlease(in->k, entry_find(in->k, f->key));
     if (!taken || f->kind == FACT_GONE || f->kind == FACT_UNCHANGED)
         return;
-    struct cache_entry *e = entry_lease(in->k, f->key, in->stream, in->q->shard);
-    if (f->kind == FACT_ATTR)
+    struct cache_entry *e = entry_lease(in->k, f->key, in->stream, in->shard);
+    const bool is_of_parent = e->attr.type && ticket_changes_name_in(in->ticket, f->key);
+    if (f->kind == FACT_ATTR && is_of_parent) /* The directory's cached ACL stays valid. */
+        entry_set_dir_times(e, &f->attr);
+    else if (f->kind == FACT_ATTR)
         take_attr(in, e, &f->attr);
     else if (f->kind == FACT_NAME)
         entry_set_name(in->k, e, f->name, f->ino);
@@ -189,7 +223,7 @@ static void take_facts(struct intake *in)
 void cache_finish(struct cache *k, struct cache_ticket *t, const struct kv_request *q, enum rgkv_err err,
                   const struct kv_reply *reply)
 {
-    struct intake in = {.k = k, .ticket = t, .q = q, .reply = reply};
+    struct intake in = {.k = k, .ticket = t, .q = q, .reply = reply, .shard = q->shard};
     if (!t->began)
         return;
     if (t->change)

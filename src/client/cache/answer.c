@@ -12,6 +12,34 @@ static struct cache_entry *usable(struct cache *k, uint64_t ino, uint64_t now_us
     return e;
 }
 
+/* Returns the time that a buffered creation gives its directory, or 0 for any other change. */
+static int64_t creation_time_ns(const struct kv_request *q)
+{
+    if (!(q->flags & KV_CREATE_ONLY))
+        return 0;
+    return q->op == KV_PUT ? q->parent_ns : q->op == KV_APPEND ? q->now_ns : 0;
+}
+
+/* Returns a directory whose lease is suspended only by changes of its names, if the read does not depend on those
+ * changes. *ret_ns is the time of the newest buffered creation among them. */
+static struct cache_entry *usable_beside_changes(struct cache *k, const struct kv_request *q, uint64_t ino,
+                                                 uint64_t now_us, int64_t *ret_ns)
+{
+    struct cache_entry *e = entry_find(k, ino);
+    const bool is_stat = q->op == KV_STAT && q->hints.foresees_creations;
+    if (!(is_stat || q->op == KV_XATTR_GET) || !entry_is_leased(e) || e->attr.type != KV_DIR ||
+        e->stream->until_us <= now_us || !own_changes_spare(k, ino, BYTES_EMPTY))
+        return NULL;
+    for (const struct cache_ticket *t = k->changes; t && is_stat; t = t->next) {
+        if (!ticket_suspends(t, ino))
+            continue;
+        if (creation_time_ns(t->change) <= MAX(e->attr.ctime_ns, 0)) /* Else the time is not certain. */
+            return NULL;
+        *ret_ns = MAX(*ret_ns, creation_time_ns(t->change));
+    }
+    return e;
+}
+
 static void reply_attr(const struct cache_entry *e, struct kv_reply *r)
 {
     r->attr = e->attr;
@@ -96,7 +124,9 @@ static bool answer(struct cache *k, const struct kv_request *q, uint64_t now_us,
         r->err = RGKV_NOT_FOUND;
         return !(q->flags & (KV_IF_VERSION | KV_IF_INO)); /* A removed file's old versions are still there. */
     }
+    int64_t created_ns = 0;
     struct cache_entry *e = usable(k, found.ino, now_us);
+    e = e ? e : usable_beside_changes(k, q, found.ino, now_us, &created_ns);
     if (!e)
         return false;
     e->stream->used_us = now_us;
@@ -109,6 +139,8 @@ static bool answer(struct cache *k, const struct kv_request *q, uint64_t now_us,
     if (q->op != KV_STAT)
         return answer_xattr(e, q, data, r);
     reply_attr(e, r);
+    if (created_ns) /* Another client may have seen the creation, so the old times would be stale. */
+        r->attr.mtime_ns = r->attr.ctime_ns = created_ns;
     return true;
 }
 

@@ -9,7 +9,10 @@
  *                  directory.
  *     allowance    comes with the listing of a directory, and is usable once programs have missed at least 1% of its
  *                  names. It serves any order: `grep -r` reads a large directory by inode number, and a shell sorts by
- *                  its locale. */
+ *                  its locale.
+ *
+ * Programs such as `git status` look many names up before they list the directory. After a few such misses, a KV_STAT
+ * asks for the whole listing, which the leader adds only if the directory is small compared with the misses. */
 #include "client/cache/cache_internal.h"
 
 #define CREDIT_PER_HIT 8u
@@ -22,6 +25,8 @@
 #define NEEDLESS_NAMES_MAX 64u                      /* A batch stops at this many consecutive unneeded names. */
 #define FILE_BYTES_MAX (VALUE_INLINE_BYTES + 1024u) /* The memory of a small file, with its name and attributes. */
 #define CACHE_SHARE 4u                              /* A batch takes at most a quarter of the cache. */
+#define NAMES_PER_LOOKUP 32u                        /* A lookup may bring this many names for each miss so far. */
+#define STORM_PAUSE_US 600000000u
 
 static bool is_small(const struct kv_attr *a) { return a->type != KV_DIR && a->size && a->size <= VALUE_INLINE_BYTES; }
 
@@ -117,7 +122,7 @@ static void add_siblings(struct cache *k, struct cache_ticket *t, uint64_t now_u
     struct batches *b = &k->batches;
     uint64_t dir_ino;
     struct bytes name;
-    if (!key_number(copy->key, &dir_ino, &name) || !name.len || key_top(name).len != name.len)
+    if (!names_child(copy->key, &dir_ino, &name))
         return;
     const struct cache_entry *file = entry_find(k, cache_resolve(k, copy).ino);
     if (!entry_is_leased(file) || !is_small(&file->attr) || dir_ino == b->dir_in_flight)
@@ -143,6 +148,25 @@ static void add_siblings(struct cache *k, struct cache_ticket *t, uint64_t now_u
     t->batch_dir = b->dir_in_flight = dir_ino;
 }
 
+/* Asks for the listing of a name's directory at the 2nd, 8th and 32nd miss there. The listing also leases files that no
+ * program here wants. If other mounts keep changing those, the leader withdraws all leases in the shard, so listings
+ * then pause for a long time. */
+static void add_listing(struct cache *k, uint64_t now_us, struct kv_request *copy)
+{
+    struct batches *b = &k->batches;
+    uint64_t dir_ino;
+    struct bytes name;
+    if (b->had_storm)
+        b->listings_paused_until_us = now_us + STORM_PAUSE_US;
+    b->had_storm = false;
+    struct cache_entry *e = names_child(copy->key, &dir_ino, &name) ? entry_find(k, dir_ino) : NULL;
+    if (!entry_is_leased(e) || entry_name(e, name, &(uint64_t){0}) || now_us < b->listings_paused_until_us)
+        return;
+    const uint32_t n = ++e->dir.n_lookups;
+    if (n == 2 || n == 8 || n == 32)
+        copy->batch_files = batch_limit(k, (uint64_t)n * NAMES_PER_LOOKUP);
+}
+
 void cache_add_batch(struct cache *k, struct cache_ticket *t, uint64_t now_us, struct kv_request *copy)
 {
     if (!t->reads || t->was_sent)
@@ -152,6 +176,8 @@ void cache_add_batch(struct cache *k, struct cache_ticket *t, uint64_t now_us, s
         copy->batch_files = batch_limit(k, credit_at(&k->batches, now_us));
     else if (copy->op == KV_GET && !copy->offset && !(copy->flags & KV_IF_VERSION))
         add_siblings(k, t, now_us, copy);
+    else if (copy->op == KV_STAT && !(copy->flags & KV_IF_INO))
+        add_listing(k, now_us, copy);
 }
 
 /* ---- the reply ---- */

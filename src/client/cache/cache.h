@@ -33,6 +33,11 @@ bool cache_answer(struct cache *k, const struct kv_request *q, uint64_t now_us, 
                   struct kv_reply *ret_r);
 
 bool cache_knows_read(const struct kv_request *q); /* False for all that the cache leaves to the cluster. */
+/* True for a listing of the root. The cache never answers it, but takes the attributes of its names. */
+static inline bool cache_lists_root(const struct kv_request *q)
+{
+    return q->op == KV_LIST && !q->key.len && !q->fs_snapshot;
+}
 /* For a KV_GET by number. Returns the attributes of a version that a lease proves to have the newest bytes for that
  * read, or NULL. Own patches of other bytes may be in flight. The result is valid until the next input. */
 const struct kv_attr *cache_attr_for_read(const struct cache *k, const struct kv_request *q, uint64_t now_us);
@@ -43,11 +48,19 @@ struct cache_ticket { /* All 0: the cache has no part in the request. */
     bool was_sent;      /* A copy of the request was already considered for a batch. */
     uint64_t batch_dir; /* The directory of a KV_GET's batch, or 0. */
     struct lease_request lease;
-    const struct kv_request *change;  /* The request, if it suspends leases. */
+    const struct kv_request *change; /* The request, if it suspends leases. */
+    /* For `key` and `key2`: the directory in which the request changes only that name and the times, or 0. */
+    struct changed_name {
+        uint64_t dir;
+        struct bytes name;
+    } names[2];
     struct cache_ticket *prev, *next; /* In cache.changes, if it suspends leases. */
 };
 /* For a request that goes to the cluster. cache_finish must follow, and `q` and the ticket stay in place until then. */
 void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticket *ret_t);
+/* Starts the stream with a group for a read, if necessary. True: the stream is not confirmed yet, so the read would get
+ * no leases now. */
+bool cache_stream_is_starting(struct cache *k, uint64_t gid, uint64_t now_us);
 /* Appends kv_request.lease for a copy that goes to that group, or nothing. */
 void cache_put_lease(struct cache *k, const struct cache_ticket *t, uint64_t gid, uint64_t now_us, struct buf *out);
 /* Adds a prefetch batch to `copy` if programs seem to be reading many small files. `copy` is the request as it will be

@@ -55,6 +55,7 @@ struct cached_dir {
     bool complete;           /* A name that is not in `names` is absent. */
     struct buf listed_to;    /* The same holds up to this name. */
     uint32_t n_misses;       /* Cache misses for the values of its small files. */
+    uint32_t n_lookups;      /* Cache misses for its names. */
     uint32_t allowance;      /* The names that batches may still cover without credit (batches.c). */
 };
 
@@ -92,6 +93,8 @@ struct batches {
     uint64_t run_dir;           /* The last misses were of ascending names in this directory. */
     unsigned run_length;
     struct buf run_name; /* Of the last miss. */
+    bool had_storm;      /* The leader has recalled a whole shard since the last missed lookup. */
+    uint64_t listings_paused_until_us;
 };
 
 struct cache {
@@ -122,6 +125,10 @@ static inline bool ticket_suspends(const struct cache_ticket *t, uint64_t key)
             return true;
     return false;
 }
+static inline bool ticket_changes_name_in(const struct cache_ticket *t, uint64_t dir)
+{
+    return t->names[0].dir == dir || t->names[1].dir == dir;
+}
 static inline bool entry_is_leased(const struct cache_entry *e) /* NULL is not. */
 {
     return e && e->stream && e->generation == e->stream->generation;
@@ -141,6 +148,7 @@ void entry_touch(struct cache *k, struct cache_entry *e);
 void entries_evict(struct cache *k); /* Down to the limit. */
 
 void entry_set_attr(struct cache *k, struct cache_entry *e, const struct kv_attr *a);
+void entry_set_dir_times(struct cache_entry *e, const struct kv_attr *a); /* And the version, if it is newer. */
 void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, uint64_t ino);
 bool entry_has_listed(const struct cache_entry *e, struct bytes name); /* A listing has covered this name. */
 bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_ino); /* False: not known. */
@@ -159,6 +167,14 @@ struct resolved {
 struct resolved cache_resolve_key(struct cache *k, struct bytes key);
 struct resolved cache_resolve(struct cache *k, const struct kv_request *q);  /* The file that the request is for. */
 uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e); /* 0: NULL, not leased, or suspended. */
+/* True if each own change in flight that suspends the directory's lease changes only names other than `name`, and the
+ * times. The lease then still proves that name, and all other attributes (P166). The name may be empty. */
+bool own_changes_spare(const struct cache *k, uint64_t dir, struct bytes name);
+/* True if the key is a directory's number and one name, as in the requests of a mount. */
+static inline bool names_child(struct bytes key, uint64_t *ret_dir, struct bytes *ret_name)
+{
+    return key_number(key, ret_dir, ret_name) && ret_name->len && key_top(*ret_name).len == ret_name->len;
+}
 
 /* ---- batches.c ---- */
 void batches_note_listing(struct cached_dir *dir); /* After each page. */

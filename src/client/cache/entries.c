@@ -76,6 +76,12 @@ void entry_set_attr(struct cache *k, struct cache_entry *e, const struct kv_attr
     e->attr = *a;
 }
 
+void entry_set_dir_times(struct cache_entry *e, const struct kv_attr *a)
+{
+    if (a->version > e->attr.version)
+        e->attr = *a;
+}
+
 /* ---- names ---- */
 
 static struct cached_name *name_find(const struct cache_entry *e, struct bytes name)

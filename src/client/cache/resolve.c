@@ -11,6 +11,27 @@ uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e)
     return e->stream->until_us;
 }
 
+bool own_changes_spare(const struct cache *k, uint64_t dir, struct bytes name)
+{
+    for (const struct cache_ticket *t = k->changes; t; t = t->next) {
+        if (!ticket_suspends(t, dir))
+            continue;
+        if (!ticket_changes_name_in(t, dir))
+            return false;
+        ARRAY_FOR_EACH(const struct changed_name, changed, t->names, ARRAY_LEN(t->names))
+            if (changed->dir == dir && bytes_eq(changed->name, name) && !MUTANT(own_name_unsuspended))
+                return false;
+    }
+    return true;
+}
+
+/* As entry_until_us(), for one name of a leased directory. */
+static uint64_t name_until_us(const struct cache *k, const struct cache_entry *dir, struct bytes name)
+{
+    const uint64_t until_us = entry_until_us(k, dir);
+    return !until_us && own_changes_spare(k, dir->key, name) ? dir->stream->until_us : until_us;
+}
+
 /* A name whose lease has lapsed is still followed, because a change must suspend the leases that it may touch. */
 struct resolved cache_resolve_key(struct cache *k, struct bytes key)
 {
@@ -31,7 +52,7 @@ struct resolved cache_resolve_key(struct cache *k, struct bytes key)
         if (!entry_is_leased(dir) || !entry_name(dir, name, &r.ino))
             return (struct resolved){.parent = r.parent};
         entry_touch(k, dir);
-        r.until_us = MIN(r.until_us, entry_until_us(k, dir));
+        r.until_us = MIN(r.until_us, name_until_us(k, dir, name));
         if (!r.ino)
             break;
     }

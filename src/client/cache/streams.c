@@ -149,6 +149,7 @@ static void carry_out(struct cache *k, struct cache_stream *s, const struct read
         break;
     case RECALL_SHARD:
         unlease_shard(k, s, recall->shard);
+        k->batches.had_storm = true;
         break;
     case RECALL_ALL:
         s->generation++;
@@ -217,21 +218,37 @@ void cache_take_recalls(struct cache *k, struct bytes message)
 
 /* ---- renewals ---- */
 
-void cache_put_lease(struct cache *k, const struct cache_ticket *t, uint64_t gid, uint64_t now_us, struct buf *out)
+/* Returns the group's stream, and starts it unless the leader has lately refused one. */
+static struct cache_stream *stream_for_read(struct cache *k, uint64_t gid, uint64_t now_us)
 {
     struct cache_stream *s = cache_stream_find(k, gid);
-    if (!t->began || !k->options.bytes_max || (!s && !t->reads))
-        return;
     if (!s) {
         s = mem_zalloc(sizeof(*s));
         s->gid = gid;
         LL_PREPEND(k->streams, s);
     }
     s->used_us = now_us;
-    if (s->state == STREAM_IS_IDLE && t->reads && now_us >= s->renew_us) {
+    if (s->state == STREAM_IS_IDLE && now_us >= s->renew_us) {
         s->state = s->id ? STREAM_IS_ENDING : STREAM_IS_ACTIVE; /* An old stream must end first. */
         s->kernel = k->options.kernel;
     }
+    return s;
+}
+
+bool cache_stream_is_starting(struct cache *k, uint64_t gid, uint64_t now_us)
+{
+    const struct cache_stream *s = k->options.bytes_max ? stream_for_read(k, gid, now_us) : NULL;
+    return s && s->state != STREAM_IS_IDLE && !s->until_us;
+}
+
+void cache_put_lease(struct cache *k, const struct cache_ticket *t, uint64_t gid, uint64_t now_us, struct buf *out)
+{
+    if (!t->began || !k->options.bytes_max)
+        return;
+    struct cache_stream *s = t->reads ? stream_for_read(k, gid, now_us) : cache_stream_find(k, gid);
+    if (!s)
+        return;
+    s->used_us = now_us;
     struct lease_request lease = t->lease;
     lease.stream = s->id;
     if (s->state == STREAM_IS_ACTIVE && s->id)

@@ -6,12 +6,17 @@
 #include "kv/kv.h"
 
 /* The facts of the last kv_read or kv_read_now, valid until the next one. They are empty unless the request had
- * `lease`. All of them are about the request's shard, and a directory's FACT_ATTR precedes the facts of its names.
+ * `lease`. They are about the request's shard, and a directory's FACT_ATTR precedes the facts of its names. A listing
+ * of the root has a FACT_SHARD before the names of each shard, and no page.
  * A KV_PATH_LOOKUP has the facts of the name `list_after`, and no page. A read that meets a name which an open rename
  * to another shard has locked has no facts.
  *
+ * A listing for a client with `follows` has a FACT_ACL for each child with a tiny ACL; older clients do not know that
+ * fact. A listing of the root has a FACT_VALUE for each child with a tiny value (READ_TINY_BYTES).
+ *
  * With `batch_files`, a KV_LIST adds a FACT_VALUE for up to that many children whose meta row holds the whole value.
- * A KV_GET with `batch_files` adds such facts for the names after `list_after` in its key's directory, but no page. */
+ * A KV_GET with `batch_files` adds such facts for the names after `list_after` in its key's directory, but no page.
+ * A KV_STAT with `batch_files` adds the facts of a listing of that directory, unless it has more names than that. */
 struct bytes kv_read_facts(const struct kv *k);
 
 void kv_report_changes(struct kv *k, bool on); /* It is off at first, and then costs nothing. */

@@ -91,7 +91,7 @@ void fact_put(struct buf *out, const struct fact *f)
         name_put(out, f->name);
     if (f->kind == FACT_NAME)
         buf_put_le64(out, f->ino);
-    if (f->kind == FACT_VALUE) {
+    if (f->kind == FACT_VALUE || f->kind == FACT_ACL) {
         ASSERT(f->value.len <= VALUE_INLINE_BYTES);
         buf_put_le16(out, (uint16_t)f->value.len);
         buf_put(out, f->value);
@@ -100,7 +100,7 @@ void fact_put(struct buf *out, const struct fact *f)
 
 void fact_read(struct reader *r, struct fact *ret_f)
 {
-    *ret_f = (struct fact){.kind = (enum fact_kind)read_between(r, FACT_ATTR, FACT_VALUE)};
+    *ret_f = (struct fact){.kind = (enum fact_kind)read_between(r, FACT_ATTR, FACT_ACL)};
     ret_f->key = read_le64(r);
     if (ret_f->kind == FACT_ATTR) {
         attr_read(r, &ret_f->attr);
@@ -110,7 +110,7 @@ void fact_read(struct reader *r, struct fact *ret_f)
         ret_f->name = name_read(r);
     if (ret_f->kind == FACT_NAME)
         ret_f->ino = read_le64(r);
-    if (ret_f->kind == FACT_VALUE)
+    if (ret_f->kind == FACT_VALUE || ret_f->kind == FACT_ACL)
         ret_f->value = read_bytes(r, read_le16(r));
 }
 

@@ -29,6 +29,8 @@
 /* The limits of one batch (kv_request.batch_files). The bytes are those of its values. */
 #define READ_BATCH_FILES_MAX 1024u
 #define READ_BATCH_BYTES_MAX (512u << 10)
+/* A listing brings along ACLs of up to this size, and in the root also values, for which there are no batches. */
+#define READ_TINY_BYTES 256u
 
 /* No inode number is this small, but two names may share a key. */
 static inline uint64_t lease_key_of_root_name(struct bytes name) { return hash64(name) >> 14 | 1; }
@@ -56,6 +58,8 @@ enum fact_kind {
     FACT_GONE,      /* Of a change: the inode `key` is no longer in this shard, or is about to leave it. */
     FACT_UNCHANGED, /* Of a change: it has left the suspended lease `key` alone. */
     FACT_VALUE,     /* Of a batch: `value` is the whole value of the file in the FACT_ATTR right before it. */
+    FACT_SHARD,     /* Of a listing of the root: the facts that follow are about the shard `key`. */
+    FACT_ACL,       /* Of a listing: `value` is the access ACL of the file in the last FACT_ATTR. */
 };
 
 struct fact {
@@ -69,8 +73,8 @@ void fact_put(struct buf *out, const struct fact *f);
 void fact_read(struct reader *r, struct fact *ret_f);
 
 /* kv_reply.facts is empty, or this head and facts. They are about keys that the client has leases on from now on,
- * except for FACT_GONE. The reply to a change has the facts of its suspended keys in the order in which they happened,
- * and those of the inode that it created. The client drops a suspended lease that no fact names. */
+ * except for FACT_GONE and FACT_SHARD. The reply to a change has the facts of its suspended keys in the order in which
+ * they happened, and those of the inode that it created. The client drops a suspended lease that no fact names. */
 struct facts_head {
     uint64_t gid, stream;
     uint64_t number; /* Of the stream's newest recall when the facts were true. */

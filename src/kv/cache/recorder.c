@@ -96,11 +96,20 @@ void recorder_child(struct recorder *r, struct bytes name, const struct kv_attr 
 {
     fact_put(&r->children, &(struct fact){.kind = FACT_NAME, .name = name, .ino = attr->ino});
     attr_fact_put(&r->children, attr);
-    if (!value.len || !r->values_left || value.len > r->value_bytes_left)
+    const bool is_free = r->takes_tiny_values && value.len <= READ_TINY_BYTES;
+    if (!value.len || !(is_free || r->values_left) || value.len > r->value_bytes_left)
         return;
     fact_put(&r->children, &(struct fact){.kind = FACT_VALUE, .key = attr->ino, .value = value});
-    r->values_left--;
+    r->values_left -= !is_free;
     r->value_bytes_left -= value.len;
+}
+
+void recorder_child_acl(struct recorder *r, uint64_t ino, struct bytes acl)
+{
+    if (acl.len > MIN(READ_TINY_BYTES, r->value_bytes_left))
+        return;
+    fact_put(&r->children, &(struct fact){.kind = FACT_ACL, .key = ino, .value = acl});
+    r->value_bytes_left -= acl.len;
 }
 
 struct bytes kv_read_facts(const struct kv *k) { return buf_bytes(&k->recorder->read); }

@@ -15,8 +15,11 @@ struct recorder {
     struct buf change; /* All of them, after the command. */
 
     bool notes_children; /* A listing is running whose children become facts. */
-    struct buf children; /* For each child: a FACT_NAME without its key, a FACT_ATTR, and perhaps a FACT_VALUE. */
-    uint64_t values_left, value_bytes_left; /* The remaining budget for their FACT_VALUEs. */
+    /* For each child: a FACT_NAME without its key, a FACT_ATTR, and perhaps a FACT_VALUE and a FACT_ACL. In the root, a
+     * FACT_SHARD precedes the children of each shard. */
+    struct buf children;
+    uint64_t values_left, value_bytes_left; /* The remaining budget for their FACT_VALUEs. ACLs count as bytes, too. */
+    bool takes_tiny_values;                 /* Those do not count against `values_left`. */
     struct buf read;
 };
 
@@ -33,6 +36,7 @@ void recorder_end_command(struct recorder *r, const struct kv_request *q); /* Th
 /* Records the facts of a listed child. Call it only while `notes_children` is set. `value` is the child's whole value,
  * or empty if the listing does not have it. */
 void recorder_child(struct recorder *r, struct bytes name, const struct kv_attr *attr, struct bytes value);
+void recorder_child_acl(struct recorder *r, uint64_t ino, struct bytes acl); /* After recorder_child(). */
 
 /* These append one fact. */
 void attr_fact_put(struct buf *out, const struct kv_attr *attr);

@@ -2,6 +2,7 @@
 #include "kv/fs/fs.h"
 #include "kv/value/value_map.h"
 #include "kv/pin/pins.h"
+#include "kv/rights.h"
 #include "kv/txn/reserve.h"
 #include "kv/volume/owners.h"
 #include "kv/watch/record.h"
@@ -60,7 +61,8 @@ static void attr_of_alias(struct op *o, struct kv_attr *a)
     *a = link_attr(o, &name);
 }
 
-/* A fact has the attributes that a listing leaves out. */
+/* Records the facts of a listed child. They have the attributes that a listing leaves out, and the ACL, which `ls -l`
+ * and the kernel's permission checks would request for each file. */
 static void child_note(struct op *o, const struct listing *l)
 {
     struct meta m;
@@ -77,6 +79,10 @@ static void child_note(struct op *o, const struct listing *l)
     struct kv_attr attr = kv_attr_for(o->q, m.attr);
     bool is_inline = attr.type != KV_DIR && m.tail_len == attr.size;
     recorder_child(o->k->recorder, l->name, &attr, is_inline ? meta_tail(&m) : BYTES_EMPTY);
+    struct xattr acl;
+    if (attr.security & SECURITY_ACCESS_ACL && o->q->follows && row_get(o->k, row_xattr(o->q->shard, attr.ino)) &&
+        xattr_find(buf_bytes(&o->k->row), bytes_str(ACL_ACCESS_XATTR), &acl))
+        recorder_child_acl(o->k->recorder, attr.ino, acl.value);
 }
 
 /* False: the page is full. */
@@ -112,8 +118,15 @@ static bool list_page(struct op *o, struct bytes prefix, struct buf *out)
     return more;
 }
 
-/* Most shards have no name, and that costs no look at their rows. */
-static bool root_page(struct op *part, struct buf *out) { return part->k->shards[part->q->shard].keys && list_page(part, BYTES_EMPTY, out); }
+/* Lists one shard's names in the root. Most shards have no name, and that costs no look at their rows. */
+static bool root_page(struct op *part, struct buf *out)
+{
+    if (!part->k->shards[part->q->shard].keys)
+        return false;
+    if (part->k->recorder->notes_children)
+        fact_put(&part->k->recorder->children, &(struct fact){.kind = FACT_SHARD, .key = part->q->shard});
+    return list_page(part, BYTES_EMPTY, out);
+}
 
 /* False: there is no room for a name of it. */
 static bool list_part(const struct op *o, uint32_t shard, bool (*page)(struct op *, struct buf *), struct buf *out)
@@ -165,7 +178,7 @@ static enum rgkv_err read_list(struct op *o, struct buf *out, struct kv_reply *r
     if (o->q->flags & KV_ALL_SHARDS)
         list_parts(o, root_page, out);
     else
-        r->more = list_page(o, prefix, out);
+        r->more = o->q->key.len ? list_page(o, prefix, out) : root_page(o, out);
     tell_name_bytes_max(o, prefix, r);
     return RGKV_OK;
 }

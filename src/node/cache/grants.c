@@ -6,6 +6,7 @@
 #include "node/internal.h"
 
 #define STORM_US 1000000u
+#define RELAPSE_US 1000000u
 #define FREEZE_PATIENCE_US 3000000u /* Grants resume if a move does not ask for the freeze again. */
 /* A kernel keeps the other names of a recalled directory until their timeouts end. So its lease *lingers*: it is no
  * longer the client's, but changes of names are still recalled. The value of such a slot is its end, and else 0. */
@@ -31,20 +32,34 @@ static void rotate_cooling(struct grants *g, uint64_t now_us)
     lease_set_release(&g->cooling[1]);
     g->cooling[1] = g->cooling[0];
     g->cooling[0] = (struct lease_set){0};
-    g->period_ends_us = now_us + COOLING_US;
+    g->period_ends_us = now_us + COOLING_US + RELAPSE_US;
 }
 
-static void cool(const struct node *n, struct replica *r, uint32_t shard, uint64_t key)
+/* Returns the stamp at which the key's last pause ends or has ended, or 0. */
+static uint32_t cooling_end(const struct replica *r, uint32_t shard, uint64_t key)
 {
-    rotate_cooling(&r->grants, n->now_us);
-    lease_set_add(&r->grants.cooling[0], shard, key)->value = stamp_of(r, n->now_us + COOLING_US);
+    const struct lease_slot *slot = lease_set_find(&r->grants.cooling[0], shard, key);
+    slot = slot ? slot : lease_set_find(&r->grants.cooling[1], shard, key);
+    return slot ? slot->value : 0;
 }
 
 static bool is_cooling(const struct node *n, const struct replica *r, uint32_t shard, uint64_t key)
 {
-    const struct lease_slot *slot = lease_set_find(&r->grants.cooling[0], shard, key);
-    slot = slot ? slot : lease_set_find(&r->grants.cooling[1], shard, key);
-    return slot && stamp_of(r, n->now_us) < slot->value;
+    return stamp_of(r, n->now_us) < cooling_end(r, shard, key);
+}
+
+/* Pauses the grants on a recalled key. The first pause only outlasts a burst of changes, such as a write and its
+ * rename, because each path below a directory needs the directory's lease. If the key is recalled again within a
+ * second after a pause, it keeps changing, and gets a long pause. */
+static void cool(const struct node *n, struct replica *r, uint32_t shard, uint64_t key)
+{
+    const uint32_t now = stamp_of(r, n->now_us), last_end = cooling_end(r, shard, key);
+    if (now < last_end)
+        return;
+    const bool keeps_changing = last_end && now < last_end + RELAPSE_US / STAMP_US;
+    rotate_cooling(&r->grants, n->now_us);
+    lease_set_add(&r->grants.cooling[0], shard, key)->value =
+        stamp_of(r, n->now_us + (keeps_changing ? COOLING_US : FIRST_COOLING_US));
 }
 
 /* ---- grants ---- */
@@ -114,10 +129,21 @@ static bool next_fact(struct reader *in, struct fact *ret_f, struct bytes *ret_e
 }
 
 /* True if another client has a hold on the file (P154). A read lease would then let the reader bypass the leader. */
-static bool is_held_by_other(const struct replica *r, const struct kv_request *q, uint64_t ino)
+static bool is_held_by_other(const struct replica *r, uint64_t client, uint32_t shard, uint64_t ino)
 {
-    const struct hold_id id = holds_find(r, q->shard, ino);
-    return id.number && id.client != q->client && !MUTANT(hold_leased);
+    const struct hold_id id = holds_find(r, shard, ino);
+    return id.number && id.client != client && !MUTANT(hold_leased);
+}
+
+/* True if the client may get a lease for this fact of a read. */
+static bool may_lease(const struct node *n, const struct replica *r, const struct lease_client *c, uint32_t shard,
+                      const struct fact *f)
+{
+    if (is_cooling(n, r, shard, f->key) && !holds(&c->stream, shard, f->key))
+        return false;
+    if (f->kind == FACT_VALUE) /* The value of a held file may be unfinished. */
+        return !holds_find(r, shard, f->key).number;
+    return (f->kind != FACT_ATTR && f->kind != FACT_ACL) || !is_held_by_other(r, c->client, shard, f->key);
 }
 
 struct bytes grants_for_read(struct node *n, struct replica *r, const struct kv_request *q)
@@ -131,7 +157,7 @@ struct bytes grants_for_read(struct node *n, struct replica *r, const struct kv_
     make_room(n);
     rotate_cooling(&r->grants, n->now_us);
     struct lease_client *c = requester(r, q, &lease);
-    if (!c || !may_grant(n, r, c, q->shard))
+    if (!c)
         return BYTES_EMPTY;
     buf_clear(out);
     put_head(r, &c->stream, out);
@@ -139,14 +165,17 @@ struct bytes grants_for_read(struct node *n, struct replica *r, const struct kv_
     if (head_len + in.rest.len > FACTS_BYTES_MAX)
         return BYTES_EMPTY;
     struct bytes encoded;
+    uint32_t shard = q->shard;
+    bool grants = may_grant(n, r, c, shard);
     for (struct fact f; next_fact(&in, &f, &encoded);) {
-        if (is_cooling(n, r, q->shard, f.key) && !holds(&c->stream, q->shard, f.key))
+        if (f.kind == FACT_SHARD) {
+            shard = (uint32_t)f.key;
+            grants = may_grant(n, r, c, shard);
+        } else if (grants && may_lease(n, r, c, shard, &f)) {
+            streams_add_lease(r, &c->stream, shard, f.key)->value = 0;
+        } else {
             continue;
-        if (f.kind == FACT_ATTR && is_held_by_other(r, q, f.key))
-            continue;
-        if (f.kind == FACT_VALUE && holds_find(r, q->shard, f.key).number) /* The value may be unfinished. */
-            continue;
-        streams_add_lease(r, &c->stream, q->shard, f.key)->value = 0;
+        }
         buf_put(out, encoded);
     }
     return out->len > head_len ? buf_bytes(out) : BYTES_EMPTY;

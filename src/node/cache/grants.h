@@ -7,11 +7,12 @@
 #include "node/node.h"
 
 #define READ_LEASES_MAX 1000000u /* Of one node. Beyond it, the largest stream loses its leases. */
-#define COOLING_US 10000000u     /* A key that another client has changed is not leased again for so long. */
+#define FIRST_COOLING_US 200000u /* A key that another client has changed is not leased again for this long, */
+#define COOLING_US 10000000u     /* or for this long if the key keeps changing. */
 #define STORM_CONFLICTS 16u      /* So many in a second, and a stream has no leases in that shard for COOLING_US. */
 
 struct grants {
-    struct lease_set cooling[2]; /* The keys of this period of COOLING_US, and those of the one before. */
+    struct lease_set cooling[2]; /* The keys that were paused in this period, and in the one before. */
     uint64_t period_ends_us;
     struct freeze_mark *freezes; /* By shard. NULL until the first move. */
     struct buf read_facts;       /* For the reply to the last read. */

@@ -59,7 +59,7 @@ void tree_free(struct tree *t)
 
 struct kv_request query_request(const struct query *q)
 {
-    const char *in_b = q->op == KV_GET ? q->tree->keys_in_b[q->path] : "";
+    const char *in_b = q->op == KV_GET || q->op == KV_STAT ? q->tree->keys_in_b[q->path] : "";
     return (struct kv_request){.op = q->op,
                                .key = bytes_str(*in_b ? in_b : q->tree->paths[q->path]),
                                .xattr_name = q->op == KV_XATTR_GET ? bytes_str("user.x") : BYTES_EMPTY,

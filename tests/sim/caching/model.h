@@ -84,8 +84,9 @@ struct edit {
     enum path path, to; /* `to`: of a rename, an exchange or a link. */
     uint64_t ino;       /* As in a query. */
     uint64_t timeout_us;
-    uint64_t offset; /* Of a patch. */
-    bool is_image;   /* Of a put. */
+    uint64_t offset;  /* Of a patch. */
+    bool is_image;    /* Of a put. */
+    bool numbers_dir; /* Names in b are addressed by the directory's number, as a mount does. */
 };
 
 /* A read or a change. */
@@ -158,6 +159,7 @@ struct sim_reader *reader_new(struct sim *s, struct cache_options options);
 void reader_release(struct sim_reader *r);
 void reader_later(struct sim_reader *r, uint64_t delay_us, enum readers_event what);
 void reader_read(struct sim_reader *r, struct query *q);
+void reader_list_root(struct sim_reader *r);
 struct access *reader_change(struct sim_reader *r, struct tree *t, struct edit edit);
 void reader_recalled(struct sim_reader *r); /* EVENT_RECALLED */
 

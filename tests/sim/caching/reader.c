@@ -179,6 +179,23 @@ static void read_ended(struct sim_reader *r, struct access *read, const struct c
     read_free(r, read);
 }
 
+/* The reply is not judged, but the later answers that its leases allow are. */
+void reader_list_root(struct sim_reader *r)
+{
+    const struct kv_request q = {.op = KV_LIST,
+                                 .flags = KV_ALL_SHARDS,
+                                 .shard = (uint32_t)prng_below(&r->sim->readers->prng, r->sim->nshards)};
+    const uint64_t now_us = r->sim->now_us;
+    const struct client_request request = {.kind = CLIENT_KV, .kv = &q, .deadline_us = now_us + READ_TIMEOUT_US};
+    client_submit(r->caller->client, &request, now_us);
+    caller_drain(r->sim, r->caller);
+}
+
+static struct bytes key_of_edit(const struct tree *t, const struct edit *edit, enum path path)
+{
+    return bytes_str(edit->numbers_dir && *t->keys_in_b[path] ? t->keys_in_b[path] : t->paths[path]);
+}
+
 struct access *reader_change(struct sim_reader *r, struct tree *t, struct edit edit)
 {
     struct sim_readers *all = r->sim->readers;
@@ -190,7 +207,7 @@ struct access *reader_change(struct sim_reader *r, struct tree *t, struct edit e
     all->changes[all->n_changes++] = change;
     struct kv_range range = {edit.offset, (uint32_t)snprintf(data, sizeof(data), "%u,", (unsigned)all->n_changes)};
     struct kv_request q = {.op = edit.op,
-                           .key = bytes_str(t->paths[edit.path]),
+                           .key = key_of_edit(t, &edit, edit.path),
                            .flags = edit.ino ? KV_IF_INO | (edit.op == KV_APPEND ? KV_MUST_EXIST : 0) : 0,
                            .ino = edit.ino,
                            .mode = all->n_changes % 0777,
@@ -199,7 +216,7 @@ struct access *reader_change(struct sim_reader *r, struct tree *t, struct edit e
                            .ranges = &range,
                            .now_ns = change_time_ns(all->n_changes)};
     if (q.op == KV_RENAME || q.op == KV_EXCHANGE || q.op == KV_HARD_LINK)
-        q.key2 = bytes_str(t->paths[edit.to]);
+        q.key2 = key_of_edit(t, &edit, edit.to);
     if (q.op == KV_XATTR_SET || q.op == KV_XATTR_REMOVE)
         q.xattr_name = bytes_str("user.x");
     if (q.op <= KV_PATCH || q.op == KV_SYMLINK || q.op == KV_XATTR_SET)
@@ -233,6 +250,8 @@ void reader_effect(struct sim_reader *r, const struct client_effect *e)
     struct access *a = e->tag;
     if (e->kind == CLIENT_RECALL) {
         recall_begin(r, e);
+    } else if (!a) { /* A listing of the root. */
+        return;
     } else if (a->query) {
         read_ended(r, a, e);
     } else {

@@ -507,6 +507,46 @@ static void prefetched_file_changes(struct sim *s)
     end(&c);
 }
 
+/* The reader creates one name and gets no reply. It still answers for the other names from its cache (P166). */
+static void own_name_unanswered(struct sim *s)
+{
+    struct cast c = begin_cold(s, false);
+    struct query *created = query_of(c.tree, KV_STAT, PATH_BP), *other = query_of(c.tree, KV_STAT, PATH_BQ);
+    change(&c, c.writer, (struct edit){KV_MKDIR, PATH_B}, 5000);
+    for (unsigned i = 0; i < 10; i++)
+        read_once(c.reader, query_of(c.tree, KV_LIST, PATH_B));
+    await_renewal(c.reader);
+    pass(s, PROMPT_MS);
+    outage_cut(s, c.reader->caller, 0, ALL_MACHINES);
+    reader_change(c.reader, c.tree, (struct edit){KV_PUT, PATH_BP, .numbers_dir = true});
+    poll_begin(c.reader, other);
+    check_warm(&c);
+    poll_begin(c.observer, created);
+    poll_begin(c.reader, created);
+    end(&c);
+}
+
+/* A listing of the root leases a file in any shard of the group, and the writer's change recalls that lease. */
+static void listed_root_file_changes(struct sim *s)
+{
+    struct cast c = begin_cold(s, draw(s, 2));
+    struct query *get = query_of(c.tree, KV_GET, PATH_X);
+    change(&c, c.writer, (struct edit){KV_PUT, PATH_X}, 5000);
+    for (unsigned i = 0; i < 10 * s->nshards; i++) {
+        reader_list_root(c.reader);
+        pass(s, 20);
+    }
+    const uint64_t hits = c.reader->hits;
+    read_once(c.reader, get);
+    check(s, c.reader->hits > hits, "the listing brings the value");
+    if (draw(s, 2))
+        cut_off(&c);
+    poll_begin(c.observer, get);
+    change(&c, c.writer, (struct edit){draw(s, 2) ? KV_PUT : KV_DELETE, PATH_X}, SILENT_READER_MS);
+    poll_begin(c.reader, get);
+    end(&c);
+}
+
 const struct scenario scenarios_caching[] = {
     {"D1", "A healthy reader delays neither a writer nor, once it is gone, a new leader", 9, -1, SCRIPT(healthy_reader),
      true, true},
@@ -533,5 +573,7 @@ const struct scenario scenarios_caching[] = {
     {"D18", "Extent reads follow each change", 9, 2000, SCRIPT(extents_are_patched), .caches = true,
      .has_extents = true},
     {"D19", "A prefetched value follows each change", 9, -1, SCRIPT(prefetched_file_changes), true, true},
+    {"D20", "An own change of a name suspends only that name", 9, -1, SCRIPT(own_name_unanswered), true, true},
+    {"D21", "The leases of a listing of the root are recalled", 9, -1, SCRIPT(listed_root_file_changes), true, true},
     {0},
 };

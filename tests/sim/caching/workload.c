@@ -5,7 +5,7 @@
 #define READ_GAP_US 12000u
 #define POLL_GAP_US 1000u
 #define READS_MAX 3u     /* In flight, of one reader. */
-#define PATCHES_MAX 3u   /* That a reader sends beside another one. */
+#define BESIDE_MAX 3u    /* The changes that a reader sends beside another one. */
 #define TREE_CHANGES 18u /* With those that build it. */
 #define OUTAGE_GAP_US 2000000u
 #define OUTAGE_US 2500000u
@@ -93,6 +93,8 @@ static void read_something(struct sim_reader *r)
     if (!t || r->n_reads >= READS_MAX || !client_view(r->caller->client))
         return;
     struct query *q = scan_query(r, t);
+    if (!q && draw(s, 64) == 0)
+        reader_list_root(r);
     reader_read(r, q ? q : draw_query(s, t));
 }
 
@@ -121,7 +123,17 @@ static struct edit draw_edit(struct sim *s, struct tree *t)
         e.path = known->path;
         e.ino = known->ino;
     }
+    e.numbers_dir = draw(s, 4);
     e.timeout_us = draw(s, 3) ? 0 : 1 + draw(s, draw(s, 2) ? 5000 : 2000000);
+    return e;
+}
+
+static struct edit draw_edit_in_b(struct sim *s)
+{
+    static const enum kv_op ops[] = {KV_PUT, KV_PUT, KV_DELETE, KV_DELETE, KV_RENAME};
+    struct edit e = {.op = ops[draw(s, ARRAY_LEN(ops))], .numbers_dir = true};
+    e.path = PATH_BX + (enum path)draw(s, PATH_BR - PATH_BX + 1);
+    e.to = PATH_BX + (enum path)draw(s, PATH_BR - PATH_BX + 1);
     return e;
 }
 
@@ -144,10 +156,13 @@ static uint64_t change_something(struct sim *s)
         return all->change_gap_us / 4;
     struct edit edit = builds ? building[all->tree_changes] : draw_edit(s, all->trees);
     reader_change(r, all->trees, edit);
-    for (unsigned i = 0; edit.offset && i < PATCHES_MAX && draw(s, 2); i++) { /* As a guest writes its disk. */
+    for (unsigned i = 0; edit.offset && i < BESIDE_MAX && draw(s, 2); i++) { /* As a guest writes its disk. */
         edit.offset = part_offset(draw(s, IMAGE_PARTS));
         reader_change(r, all->trees, edit);
     }
+    /* As several threads of a program work in one directory. */
+    for (unsigned i = 0; !builds && path_is_in_b(edit.path) && i < BESIDE_MAX && draw(s, 2); i++)
+        reader_change(r, all->trees, draw_edit_in_b(s));
     all->tree_changes++;
     return builds ? 2 * READ_GAP_US : draw(s, all->change_gap_us);
 }

@@ -394,6 +394,119 @@ static void a_listing_is_complete_after_its_last_page_and_follows_own_changes(vo
     assert_int_equal(answer(r, list), MISS);
 }
 
+/* ---- own changes of names (P166) ---- */
+
+static struct kv_attr dir_attr(uint64_t version)
+{
+    const int64_t ns = (int64_t)version * 1000;
+    return (struct kv_attr){
+        .type = KV_DIR, .ino = DIR, .version = version, .indexed = true, .mtime_ns = ns, .ctime_ns = ns};
+}
+
+static void list_empty_dir(struct rig *r)
+{
+    struct flight *f = begin(r, named(KV_LIST, DIR_KEY));
+    attr_fact(r, dir_attr(1));
+    fact(r, (struct fact){.kind = FACT_LAST_PAGE, .key = DIR});
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
+}
+
+static struct flight *begin_creation(struct rig *r, const char *key, uint64_t version)
+{
+    struct kv_request q = named(KV_PUT, key);
+    q.flags = KV_CREATE_ONLY;
+    q.parent_ns = dir_attr(version).ctime_ns;
+    return begin(r, q);
+}
+
+static void finish_creation(struct rig *r, struct flight *f, const char *name, uint64_t version)
+{
+    struct kv_attr file = file_attr(version, 0);
+    file.ino += version;
+    attr_fact(r, dir_attr(version));
+    attr_fact(r, file);
+    name_fact(r, name, file.ino);
+    finish(r, f, file, BYTES_EMPTY);
+}
+
+/* The directory's mtime as a mount shows it, or MISS. */
+static int64_t shown_time_ns(struct rig *r)
+{
+    struct kv_request q = named(KV_STAT, DIR_KEY);
+    q.hints.foresees_creations = true;
+    return answer(r, q) == MISS ? MISS : r->reply.attr.mtime_ns;
+}
+
+static void creations_of_different_names_keep_the_lease_in_either_order(void **state)
+{
+    for (unsigned is_swapped = 0; is_swapped < 2; is_swapped++) {
+        teardown(state);
+        setup(state);
+        struct rig *r = *state;
+        list_empty_dir(r);
+        struct flight *creations[] = {begin_creation(r, DIR_KEY "/a", 2), begin_creation(r, DIR_KEY "/b", 3)};
+        assert_int_equal(answer(r, named(KV_STAT, DIR_KEY "/c")), RGKV_NOT_FOUND);
+        assert_true(answer(r, named(KV_STAT, DIR_KEY "/a")) == MISS && answer(r, named(KV_LIST, DIR_KEY)) == MISS);
+        assert_true(answer(r, named(KV_STAT, DIR_KEY)) == MISS && shown_time_ns(r) == dir_attr(3).mtime_ns);
+        finish_creation(r, creations[is_swapped], is_swapped ? "b" : "a", 2 + is_swapped);
+        assert_int_equal(shown_time_ns(r), is_swapped ? MISS : dir_attr(3).mtime_ns);
+        finish_creation(r, creations[!is_swapped], is_swapped ? "a" : "b", 3 - is_swapped);
+        assert_true(answer(r, named(KV_STAT, DIR_KEY)) == RGKV_OK && r->reply.attr.version == 3);
+        assert_true(!answer(r, named(KV_STAT, DIR_KEY "/a")) && !answer(r, named(KV_STAT, DIR_KEY "/b")));
+    }
+}
+
+static void a_change_that_may_not_commute_with_a_creation_ends_the_lease(void **state)
+{
+    struct rig *r = *state;
+    const struct kv_request rivals[] = {
+        named(KV_DELETE, DIR_KEY "/a"),
+        named(KV_SETATTR, DIR_KEY),
+        {.op = KV_RENAME, .key = bytes_str(DIR_KEY "/b"), .key2 = bytes_str(DIR_KEY "/a")},
+        {.op = KV_RENAME, .key = bytes_str(DIR_KEY "/b"), .key2 = bytes_str("/0008000000000009/b")}};
+    ARRAY_FOR_EACH(const struct kv_request, q, rivals, ARRAY_LEN(rivals)) {
+        list_empty_dir(r);
+        struct flight *creation = begin_creation(r, DIR_KEY "/a", 2), *rival = begin(r, *q);
+        assert_int_equal(shown_time_ns(r), MISS);
+        finish_creation(r, creation, "a", 2);
+        attr_fact(r, dir_attr(3));
+        finish(r, rival, (struct kv_attr){0}, BYTES_EMPTY);
+        assert_int_equal(answer(r, named(KV_STAT, DIR_KEY "/c")), MISS);
+    }
+}
+
+/* Looks an unknown name up, and returns the size of the directory whose listing the request asks for. */
+static uint64_t lookup_batch(struct rig *r)
+{
+    struct flight *f = begin(r, named(KV_STAT, DIR_KEY "/unknown"));
+    struct kv_request copy = f->q;
+    cache_add_batch(r->k, &f->ticket, r->now_us, &copy);
+    attr_fact(r, dir_attr(1));
+    finish(r, f, (struct kv_attr){0}, BYTES_EMPTY);
+    return copy.batch_files;
+}
+
+static void missed_lookups_ask_for_a_listing_three_times_and_not_after_a_storm(void **state)
+{
+    struct rig *r = *state;
+    struct buf message = {0};
+    uint64_t n_names = 0, n_batches = 0;
+    cache_configure(r->k, &(struct cache_options){.bytes_max = 64 << 20});
+    for (unsigned n_misses = 0; n_misses < 200; n_misses++) {
+        const uint64_t batch = lookup_batch(r);
+        assert_true(batch <= 32ull * n_misses);
+        n_names = MAX(n_names, batch);
+        n_batches += batch > 0;
+    }
+    assert_true(n_batches == 3 && n_names == READ_BATCH_FILES_MAX);
+    recalls_head_put(&message, &(struct recalls_head){GID, r->stream, ++r->number});
+    read_recall_put(&message, &(struct read_recall){.kind = RECALL_SHARD});
+    cache_take_recalls(r->k, buf_bytes(&message));
+    buf_release(&message);
+    for (unsigned n_misses = 0; n_misses < 200; n_misses++)
+        assert_int_equal(lookup_batch(r), 0);
+}
+
 enum { NAMES = 3000 };
 
 static struct bytes name_of(unsigned i)
@@ -641,6 +754,9 @@ int main(void)
         TEST(a_local_read_passes_only_own_patches_of_other_bytes),
         TEST(a_change_without_an_outcome_ends_the_stream),
         TEST(a_listing_is_complete_after_its_last_page_and_follows_own_changes),
+        TEST(creations_of_different_names_keep_the_lease_in_either_order),
+        TEST(a_change_that_may_not_commute_with_a_creation_ends_the_lease),
+        TEST(missed_lookups_ask_for_a_listing_three_times_and_not_after_a_storm),
         TEST(a_page_begins_anywhere_after_a_short_search_while_names_come_and_go),
         TEST(memory_is_bounded_and_what_is_used_stays),
         TEST(a_listed_directory_is_fetched_once_in_any_order),

@@ -1,6 +1,7 @@
 /* The facts of reads and changes. A model cache learns only from facts and must always agree with the machine: after
  * each random change, whatever it holds is compared with fresh reads. */
 #include "kv/cache/facts.h"
+#include "kv/root.h"
 #include "tests/unit/kv_lock_help.h"
 
 #define MODEL_MAX 4096u
@@ -325,7 +326,8 @@ static void assert_facts(struct bytes encoded, const char *expected)
     struct buf text = {0};
     struct fact f;
     for (struct reader facts = reader_of(encoded); fact_next(&facts, &f);) {
-        buf_printf(&text, "%s%c%s", text.len ? " " : "", " ANPLGUV"[f.kind], f.kind == FACT_NAME && !f.ino ? "-" : "");
+        buf_printf(&text, "%s%c%s", text.len ? " " : "", " ANPLGUVSC"[f.kind],
+                   f.kind == FACT_NAME && !f.ino ? "-" : "");
         if (f.key != lease_key_of_root_name(f.name))
             buf_put(&text, f.name);
         buf_put(&text, f.value);
@@ -373,8 +375,40 @@ static void a_listing_says_how_far_it_is_complete(void **state)
     q.list.path_dirs = 2;
     q.list_after = bytes_str("e");
     assert_read(q, RGKV_OK, "N A Nd A N-e");
-    assert_int_equal(read_at(r, leased(KV_LIST, ""), 1), RGKV_OK);
-    assert_facts(kv_read_facts(r->kv), "");
+}
+
+static void assert_root_facts(const char *name, const char *expected)
+{
+    assert_int_equal(read_at(r, leased(KV_LIST, ""), kv_key_shard(bytes_str(name), kv_nshards(r->kv))), RGKV_OK);
+    assert_facts(kv_read_facts(r->kv), expected);
+}
+
+static void a_listing_of_the_root_has_attributes_and_tiny_values_but_no_page(void **state)
+{
+    write_to(r, A, "tiny");
+    assert_root_facts(A, "S N A Vtiny");
+    patch(r, A, READ_TINY_BYTES, bytes_str("x"));
+    assert_root_facts(A, "S N A");
+    assert_int_equal(begin_rename(r, A, B, 0), RGKV_PENDING);
+    assert_root_facts(A, "");
+}
+
+static void a_listing_of_the_root_has_no_facts_about_the_list_of_keys(void **state)
+{
+    write_to(r, KEY_LIST_FILE, "secret");
+    assert_root_facts(KEY_LIST_FILE, "S");
+}
+
+static void a_lookup_brings_the_listing_only_of_a_small_directory(void **state)
+{
+    make_tree();
+    struct kv_request q = leased(KV_STAT, below_number(ino_of(r, path(A, "d")), "absent"));
+    q.batch_files = 2;
+    assert_read(q, RGKV_NOT_FOUND, "A N-absent A Nf A Ng A L");
+    q.batch_files = 1;
+    assert_read(q, RGKV_NOT_FOUND, "A N-absent");
+    q.key = bytes_str(A); /* The access gate would not check the siblings of a path. */
+    assert_read(q, RGKV_INVALID, "");
 }
 
 static void a_confined_read_has_no_facts_from_outside(void **state)
@@ -537,6 +571,9 @@ int main(void)
         TEST(a_cache_that_learns_only_from_facts_agrees_with_the_machine),
         TEST(a_read_has_the_facts_of_its_path_also_when_it_fails),
         TEST(a_listing_says_how_far_it_is_complete),
+        TEST(a_listing_of_the_root_has_attributes_and_tiny_values_but_no_page),
+        TEST(a_listing_of_the_root_has_no_facts_about_the_list_of_keys),
+        TEST(a_lookup_brings_the_listing_only_of_a_small_directory),
         TEST(a_confined_read_has_no_facts_from_outside),
         TEST(a_batch_has_the_small_values_of_a_range_of_names),
         TEST(a_batch_stays_within_its_limits_and_its_confinement),

@@ -324,18 +324,41 @@ static void a_rename_reaches_its_target_shard_after_the_recall(void **state)
 
 /* ---- grants ---- */
 
-static void a_key_that_another_client_changed_is_not_leased_for_a_while(void **state)
+/* Recalls Alice's lease on the file, and checks how long she then gets no new one. */
+static void assert_pause_after_recall(struct site *s, const struct tree *t, uint64_t pause_us)
+{
+    const uint64_t precision_us = 100000;
+    assert_int_equal(bob_writes(s, "d/f"), NO_REPLY);
+    acknowledge(s, ALICE);
+    alice_renews_for(s, pause_us - precision_us);
+    assert_false(gets_lease(s, ALICE, t->file));
+    assert_true(has_fact(s, ALICE, FACT_NAME, t->dir.ino));
+    assert_int_equal(bob_writes(s, "d/f"), RGKV_OK);
+    alice_renews_for(s, precision_us);
+    assert_true(gets_lease(s, ALICE, t->file));
+}
+
+static void a_key_is_not_leased_for_long_only_while_it_keeps_changing(void **state)
 {
     struct site *s = *state;
     struct tree t = cached_tree(s, 0);
-    bob_writes(s, "d/f");
-    acknowledge(s, ALICE);
-    alice_renews_for(s, COOLING_US - READ_LEASE_RENEW_US);
-    assert_false(gets_lease(s, ALICE, t.file));
-    assert_true(has_fact(s, ALICE, FACT_NAME, t.dir.ino));
-    assert_int_equal(bob_writes(s, "d/f"), RGKV_OK);
-    alice_renews_for(s, READ_LEASE_RENEW_US);
-    assert_true(gets_lease(s, ALICE, t.file));
+    assert_pause_after_recall(s, &t, FIRST_COOLING_US);
+    assert_pause_after_recall(s, &t, COOLING_US);
+    assert_pause_after_recall(s, &t, COOLING_US);
+    alice_renews_for(s, 1000000);
+    assert_pause_after_recall(s, &t, FIRST_COOLING_US);
+}
+
+static void a_listing_of_the_root_leases_each_name_in_its_own_shard(void **state)
+{
+    struct site *s = *state;
+    const struct test_file f = mount_create(s, KV_PUT, name_in_other_shard(0));
+    const struct kv_request list = {.op = KV_LIST, .flags = KV_ALL_SHARDS};
+    begin_caching(s, ALICE, 0);
+    assert_int_equal(leased(s, ALICE, list, (struct lease_request){0}), RGKV_OK);
+    assert_true(has_fact(s, ALICE, FACT_SHARD, f.shard) && has_fact(s, ALICE, FACT_ATTR, f.ino));
+    assert_int_equal(bob_writes(s, f.key), NO_REPLY);
+    assert_true(s->mounts[ALICE].recall.key == f.ino);
 }
 
 static void a_storm_of_recalls_ends_the_leases_in_its_shard(void **state)
@@ -678,7 +701,8 @@ int main(void)
         TEST(a_mount_that_does_not_acknowledge_delays_a_writer_once),
         TEST(a_lock_is_not_granted_while_its_shard_has_a_recall),
         TEST(a_rename_reaches_its_target_shard_after_the_recall),
-        TEST(a_key_that_another_client_changed_is_not_leased_for_a_while),
+        TEST(a_key_is_not_leased_for_long_only_while_it_keeps_changing),
+        TEST(a_listing_of_the_root_leases_each_name_in_its_own_shard),
         TEST(a_storm_of_recalls_ends_the_leases_in_its_shard),
         TEST(a_slow_reader_costs_a_few_recalls_at_any_distance),
         TEST(a_slow_reader_of_many_shards_loses_all_its_leases),
