@@ -107,8 +107,8 @@ void client_lock_out(struct client *c, bool locked_out)
         shorten_deadline(c, r, r->wake_us);
 }
 
-/* Lets a listing wait briefly until the group's lease stream has begun. Without leases, `ls -l` on a mount that was idle
- * would need a round trip for each name. */
+/* Lets a listing wait briefly until the group's lease stream has begun. Without leases, `ls -l` on a mount that was
+ * idle would need a round trip for each name. */
 static void await_stream(struct client *c, struct request *r)
 {
     const struct ctrl_shard *s = r->state == REQUEST_READY ? route_shard(c, r->kv.shard) : NULL;

@@ -115,7 +115,7 @@ static void visit_children(struct fact_walk *w, bool more)
 }
 
 /* Turns the children of a listing of the root into facts. Each name there has a lease of its own, so no page is needed.
- * The node hides or renames the names that begin like the list of keys, so those get no facts. */
+ * Names that begin with KEY_LIST_FILE get no facts, because the node hides or renames them. */
 static void visit_root_children(struct kv *k)
 {
     bool is_leasable = false, is_shown = false;

@@ -8,7 +8,7 @@
  *
  * With a length above 0, the request is a *mixed read*. The sender's view must have FORMAT_KEYS. The reply names the
  * extents in the range, and has all other bytes itself. If the range has no extent, the reply is that of an ordinary
- * read. Otherwise it is shorter than that:
+ * read. Otherwise the reply is shorter than an ordinary one, which is how the client tells them apart:
  *
  *     reply    the bytes that no piece covers, the pieces in the order of the file, and le32 the number of pieces */
 #ifndef RGKV_ROWS_EXTENT_MAP_H

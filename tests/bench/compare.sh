@@ -21,7 +21,7 @@
 #
 # The second table shows what a program sees: 1, 16 and 256 threads use files on one mount, or keys of etcd. One load
 # generator drives both, with the same keys and values (thread_bench.c). A mount answers repeated gets from its cache,
-# under leases that keep them linearizable, so another row has `cache=none`, where each get asks the cluster. Further
+# under leases that keep them linearizable, so another row has `cache=none`, where each get asks the cluster. Other
 # rows have a directory for each thread, a mount that does nothing, and the optimised build that RGKVFS_OLD names.
 #
 # Redis runs with `appendfsync always`. The row of a missing program is left out:

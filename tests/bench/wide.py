@@ -12,7 +12,7 @@ import time
 from typing import NamedTuple
 
 FILES_PER_DIRECTORY = 20
-CHANGES_SHARE = 10  # A row that needs a commit for each file gets only this share of the large size.
+CHANGES_DIVISOR = 10  # The large size is divided by this for a row that needs a commit for each file.
 STRANGER = "setpriv --reuid 1000 --regid 1000 --clear-groups"
 
 
@@ -145,7 +145,7 @@ def run_rival(mount: str, row: Row, top: str, count: int) -> float:
 
 
 def main(work: str, controllers: str, small: str = "200", large: str = "20000", pattern: str = "") -> None:
-    sizes = int(small), int(large), int(large) // CHANGES_SHARE
+    sizes = int(small), int(large), int(large) // CHANGES_DIVISOR
     for mount in (f"{work}/{name}" for name in ("writer", "ext4", "moose")):
         for i, count in enumerate(sizes if os.path.isdir(mount) else ()):
             fill(mount, f"top{i}", count, mount.endswith("writer"))

@@ -136,8 +136,8 @@ fuse/core/caller/record.c
 fuse/core/caller/identity.c
     fuse/core/caller/identity.h identity
 src/client/handover.c
-    src/client/engine.h client now_us prng timers requests ready waiting listings done handed n_hints hints locked_out poll
-        open_holds hold_groups due_hold_groups
+    src/client/engine.h client now_us prng timers requests ready waiting done handed n_hints hints locked_out poll
+        open_holds hold_groups due_hold_groups listings
         polled_us contacts names links link_effects n_link_effects link_effects_given link_effects_cap message fence
         lease notices stats extents is_below_floor
     src/client/engine.h session shard window queue contact_wait contact

@@ -198,7 +198,7 @@ static struct block *reusable_block(struct ahead_cache *a, uint64_t first)
     return NULL;
 }
 
-/* Fetches the blocks of the read at `offset`, and those of as many further bytes as the run has read. */
+/* Fetches the blocks of the read at `offset`, and reads ahead by the length of the run, up to AHEAD_BLOCKS in all. */
 static void prefetch(struct ahead *run, struct inode *n, uint64_t offset, uint64_t size)
 {
     const uint64_t first = offset / AHEAD_BLOCK_BYTES, end = MIN(size, run->next + run->run_bytes);
@@ -235,8 +235,8 @@ static void run_add(struct ahead *run, uint64_t offset, uint32_t size)
     run->next = offset + size;
 }
 
-/* The run must be long compared with its largest read, and not only with this one: the kernel splits a large read into
- * an unaligned buffer, and the short remainder is no sign of a sequential reader. */
+/* A run counts as sequential only if it is long compared with its largest read. The kernel splits a large read if the
+ * buffer is unaligned, and the short remainder is no sign of a sequential reader. */
 bool ahead_serves(struct ahead *run, const struct mount *m, const struct pin *p, uint64_t offset, uint32_t size)
 {
     struct ahead_cache *a = run->cache;

@@ -42,8 +42,8 @@ struct snap_listing {
     unsigned n, room;
     struct buf names;
     bool complete;
-    struct buf
-        attrs; /* A struct kv_attr for each of the first entries, in the shard `attrs_shard`. It saves lookups. */
+    /* The struct kv_attr of the first entries (listing.c limits them), so that their lookups need no request. */
+    struct buf attrs;
     uint32_t attrs_shard;
     struct charge charge;
 };

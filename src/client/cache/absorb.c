@@ -31,7 +31,8 @@ static void suspend(struct cache *k, struct cache_ticket *t, uint64_t key)
 }
 
 /* Suspends the leases of the key's file and, unless the request only reads that file, of its directory. Returns the
- * changed name if that is certain. A path could lead elsewhere by the time of the change, and so could a number. */
+ * name that the request changes, or zeros if that name is uncertain: a path may resolve differently at the leader, and
+ * KV_IF_INO without KV_HERE may follow a renamed file. */
 static struct changed_name suspend_key(struct cache *k, struct cache_ticket *t, const struct kv_request *q,
                                        struct bytes key, bool is_source)
 {
@@ -58,7 +59,8 @@ void cache_begin(struct cache *k, const struct kv_request *q, struct cache_ticke
         ret_t->names[0] = suspend_key(k, ret_t, q, q->key, false);
     if (kv_has_key2(q))
         ret_t->names[1] = suspend_key(k, ret_t, q, q->key2, q->flags & KV_CLONE);
-    if (kv_has_key2(q) && ret_t->names[0].dir != ret_t->names[1].dir) /* One name may lead to the other directory. */
+    /* P166 does not cover two directories: one of the names may be an ancestor of the other directory. */
+    if (kv_has_key2(q) && ret_t->names[0].dir != ret_t->names[1].dir)
         ret_t->names[0].dir = ret_t->names[1].dir = 0;
     if (ret_t->lease.n_suspended) {
         ret_t->change = q;
@@ -87,8 +89,8 @@ static bool is_ordered_patch(const struct intake *in, const struct cache_entry *
     return in->q->op == KV_PATCH && !r->err && r->base_before && r->attr.ino == e->key && e->attr.type == KV_FILE;
 }
 
-/* True if this change and all others in flight change only names of that directory, and none changes a name of this
- * one. Of two changes that conflict, the first to end sees the other here, and ends the lease. */
+/* True if all own changes in flight that suspend `dir` change only names in it, and no other change touches the same
+ * name as this change. Of two changes that conflict, the first to end sees the other here, and ends the lease. */
 static bool commutes(const struct intake *in, uint64_t dir)
 {
     const struct cache_ticket *t = in->ticket;

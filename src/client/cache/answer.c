@@ -33,7 +33,7 @@ static struct cache_entry *usable_beside_changes(struct cache *k, const struct k
     for (const struct cache_ticket *t = k->changes; t && is_stat; t = t->next) {
         if (!ticket_suspends(t, ino))
             continue;
-        if (creation_time_ns(t->change) <= MAX(e->attr.ctime_ns, 0)) /* Else the time is not certain. */
+        if (creation_time_ns(t->change) <= MAX(e->attr.ctime_ns, 0)) /* The directory's final time is unknown. */
             return NULL;
         *ret_ns = MAX(*ret_ns, creation_time_ns(t->change));
     }

@@ -149,18 +149,15 @@ static void add_siblings(struct cache *k, struct cache_ticket *t, uint64_t now_u
 }
 
 /* Asks for the listing of a name's directory at the 2nd, 8th and 32nd miss there. The listing also leases files that no
- * program here wants. If other mounts keep changing those, the leader withdraws all leases in the shard, so listings
- * then pause for a long time. */
+ * program here wants. If other mounts keep changing those files, the leader recalls all leases in the shard. After such
+ * a recall, lookups ask for no listing for STORM_PAUSE_US. */
 static void add_listing(struct cache *k, uint64_t now_us, struct kv_request *copy)
 {
-    struct batches *b = &k->batches;
+    const bool is_paused = k->batches.storm_us && now_us < k->batches.storm_us + STORM_PAUSE_US;
     uint64_t dir_ino;
     struct bytes name;
-    if (b->had_storm)
-        b->listings_paused_until_us = now_us + STORM_PAUSE_US;
-    b->had_storm = false;
     struct cache_entry *e = names_child(copy->key, &dir_ino, &name) ? entry_find(k, dir_ino) : NULL;
-    if (!entry_is_leased(e) || entry_name(e, name, &(uint64_t){0}) || now_us < b->listings_paused_until_us)
+    if (!entry_is_leased(e) || entry_name(e, name, &(uint64_t){0}) || is_paused)
         return;
     const uint32_t n = ++e->dir.n_lookups;
     if (n == 2 || n == 8 || n == 32)

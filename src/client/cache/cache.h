@@ -49,7 +49,7 @@ struct cache_ticket { /* All 0: the cache has no part in the request. */
     uint64_t batch_dir; /* The directory of a KV_GET's batch, or 0. */
     struct lease_request lease;
     const struct kv_request *change; /* The request, if it suspends leases. */
-    /* For `key` and `key2`: the directory in which the request changes only that name and the times, or 0. */
+    /* The names that `key` and `key2` change. `dir` is 0 unless only that name and the directory's times change. */
     struct changed_name {
         uint64_t dir;
         struct bytes name;

@@ -93,8 +93,7 @@ struct batches {
     uint64_t run_dir;           /* The last misses were of ascending names in this directory. */
     unsigned run_length;
     struct buf run_name; /* Of the last miss. */
-    bool had_storm;      /* The leader has recalled a whole shard since the last missed lookup. */
-    uint64_t listings_paused_until_us;
+    uint64_t storm_us;   /* About when the leader last recalled a whole shard, or 0. */
 };
 
 struct cache {
@@ -148,7 +147,8 @@ void entry_touch(struct cache *k, struct cache_entry *e);
 void entries_evict(struct cache *k); /* Down to the limit. */
 
 void entry_set_attr(struct cache *k, struct cache_entry *e, const struct kv_attr *a);
-void entry_set_dir_times(struct cache_entry *e, const struct kv_attr *a); /* And the version, if it is newer. */
+/* Replaces a directory's attributes if their version is newer, and keeps its cached xattrs. */
+void entry_set_dir_times(struct cache_entry *e, const struct kv_attr *a);
 void entry_set_name(struct cache *k, struct cache_entry *e, struct bytes name, uint64_t ino);
 bool entry_has_listed(const struct cache_entry *e, struct bytes name); /* A listing has covered this name. */
 bool entry_name(const struct cache_entry *e, struct bytes name, uint64_t *ret_ino); /* False: not known. */
@@ -167,8 +167,8 @@ struct resolved {
 struct resolved cache_resolve_key(struct cache *k, struct bytes key);
 struct resolved cache_resolve(struct cache *k, const struct kv_request *q);  /* The file that the request is for. */
 uint64_t entry_until_us(const struct cache *k, const struct cache_entry *e); /* 0: NULL, not leased, or suspended. */
-/* True if each own change in flight that suspends the directory's lease changes only names other than `name`, and the
- * times. The lease then still proves that name, and all other attributes (P166). The name may be empty. */
+/* True if the own changes in flight touch only the directory's times and names other than `name`. Its lease then
+ * remains valid for `name` and for the other attributes (P166). An empty `name` checks only the attributes. */
 bool own_changes_spare(const struct cache *k, uint64_t dir, struct bytes name);
 /* True if the key is a directory's number and one name, as in the requests of a mount. */
 static inline bool names_child(struct bytes key, uint64_t *ret_dir, struct bytes *ret_name)

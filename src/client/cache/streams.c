@@ -149,7 +149,7 @@ static void carry_out(struct cache *k, struct cache_stream *s, const struct read
         break;
     case RECALL_SHARD:
         unlease_shard(k, s, recall->shard);
-        k->batches.had_storm = true;
+        k->batches.storm_us = s->sent_us;
         break;
     case RECALL_ALL:
         s->generation++;

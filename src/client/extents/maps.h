@@ -21,7 +21,7 @@ struct mapped_file {
      * Otherwise `token` is 0, and it is the version `attr.version`. */
     uint64_t token;
     struct kv_attr attr;          /* Only `version` is set until a map or a patch's reply arrives. 0 in a volume. */
-    bool has_extents;             /* A map has had pieces. */
+    bool has_extents;             /* Some map of this file has listed an extent, so a mixed read may help. */
     uint64_t read_end, run_bytes; /* The end and the length of the current run of sequential reads. */
     struct window *windows;       /* Never empty: the file is freed with its last window. */
 };

@@ -298,7 +298,8 @@ static void take_gap(struct client *c, const struct request *gap)
         end_part(c, r, has_succeeded);
 }
 
-/* Takes the bytes of the reply to a mixed read, and gives its extents to the disk. The reply's attributes say where the
+/* Copies the data from the reply to a mixed read, and plans the disk reads of its extents. The reply's attributes say
+ * where the
  * file ends. */
 static void take_mixed(struct client *c, const struct request *mixed)
 {

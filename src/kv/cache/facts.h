@@ -6,8 +6,8 @@
 #include "kv/kv.h"
 
 /* The facts of the last kv_read or kv_read_now, valid until the next one. They are empty unless the request had
- * `lease`. They are about the request's shard, and a directory's FACT_ATTR precedes the facts of its names. A listing
- * of the root has a FACT_SHARD before the names of each shard, and no page.
+ * `lease`. A directory's FACT_ATTR precedes the facts of its names. The facts are about the request's shard, except in
+ * a listing of the root: there a FACT_SHARD precedes the names of each shard, and there is no FACT_PAGE.
  * A KV_PATH_LOOKUP has the facts of the name `list_after`, and no page. A read that meets a name which an open rename
  * to another shard has locked has no facts.
  *
@@ -16,7 +16,7 @@
  *
  * With `batch_files`, a KV_LIST adds a FACT_VALUE for up to that many children whose meta row holds the whole value.
  * A KV_GET with `batch_files` adds such facts for the names after `list_after` in its key's directory, but no page.
- * A KV_STAT with `batch_files` adds the facts of a listing of that directory, unless it has more names than that. */
+ * A KV_STAT with `batch_files` adds a listing of its key's directory, if that has at most `batch_files` names. */
 struct bytes kv_read_facts(const struct kv *k);
 
 void kv_report_changes(struct kv *k, bool on); /* It is off at first, and then costs nothing. */

@@ -29,7 +29,7 @@
 /* The limits of one batch (kv_request.batch_files). The bytes are those of its values. */
 #define READ_BATCH_FILES_MAX 1024u
 #define READ_BATCH_BYTES_MAX (512u << 10)
-/* A listing brings along ACLs of up to this size, and in the root also values, for which there are no batches. */
+/* A listing includes ACLs of up to this size. The root has no batches, so its listing includes such values too. */
 #define READ_TINY_BYTES 256u
 
 /* No inode number is this small, but two names may share a key. */

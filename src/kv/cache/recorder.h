@@ -19,7 +19,7 @@ struct recorder {
      * FACT_SHARD precedes the children of each shard. */
     struct buf children;
     uint64_t values_left, value_bytes_left; /* The remaining budget for their FACT_VALUEs. ACLs count as bytes, too. */
-    bool takes_tiny_values;                 /* Those do not count against `values_left`. */
+    bool takes_tiny_values;                 /* Tiny values do not count against `values_left`. */
     struct buf read;
 };
 

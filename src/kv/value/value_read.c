@@ -36,7 +36,7 @@ struct row_read {
     uint32_t shard;
     uint64_t offset, end;
     uint8_t *out;
-    struct mapping *map; /* If not NULL, it takes the extents. `out` takes the other rows, or is NULL. */
+    struct mapping *map; /* If not NULL, extents become pieces here. Other rows are copied to `out`, if set. */
     uint64_t chunk;      /* The chunk that is being painted; UINT64_MAX: none yet. */
     struct cover cover;  /* The bytes of that chunk that are painted, or not wanted. */
     bool by_key;         /* A scan only lists the rows, and reads those that show. */
@@ -338,7 +338,7 @@ static void pieces_put(const struct mapping *map, struct buf *out)
         map_piece_put(out, &pieces_of(map)[i]);
 }
 
-/* Cuts the pieces' bytes out of the range, which is the end of `out` from `at` on, and appends the pieces. */
+/* `out` holds the range from `at` on. Removes the bytes that the pieces cover, and appends the pieces. */
 static void mix(const struct mapping *map, struct buf *out, size_t at)
 {
     struct map_piece *pieces = pieces_of(map);

@@ -48,9 +48,9 @@ static bool is_cooling(const struct node *n, const struct replica *r, uint32_t s
     return stamp_of(r, n->now_us) < cooling_end(r, shard, key);
 }
 
-/* Pauses the grants on a recalled key. The first pause only outlasts a burst of changes, such as a write and its
- * rename, because each path below a directory needs the directory's lease. If the key is recalled again within a
- * second after a pause, it keeps changing, and gets a long pause. */
+/* Pauses the grants on a recalled key. The first pause is short, because a paused directory disables caching of all
+ * paths below it. It just covers a burst of changes, such as a write and a rename. If the key is recalled again within
+ * a second after a pause, it keeps changing, and gets a long pause. */
 static void cool(const struct node *n, struct replica *r, uint32_t shard, uint64_t key)
 {
     const uint32_t now = stamp_of(r, n->now_us), last_end = cooling_end(r, shard, key);

@@ -54,7 +54,7 @@ def main() -> None:
         file.write(image[:5 * MIB])
         file.seek(5 * MIB + MIB // 4)
         file.write(image[5 * MIB + MIB // 4:])
-    # Every chunk of 64 KiB gets one, so no mapped run is long enough for an ordinary extent read.
+    # Overwrite one block in every chunk of 64 KiB, so that no mapped run is long enough for an ordinary extent read.
     overwrite(writer, image, [at + source.randrange(16) * BLOCK for at in range(0, 12 * MIB, 16 * BLOCK)], BLOCK)
     await_extent_reads(image)
     overwrite(reader, image, [source.randrange(SIZE - 700) for _ in range(50)], 700)

@@ -505,6 +505,8 @@ static void missed_lookups_ask_for_a_listing_three_times_and_not_after_a_storm(v
     buf_release(&message);
     for (unsigned n_misses = 0; n_misses < 200; n_misses++)
         assert_int_equal(lookup_batch(r), 0);
+    r->now_us += 600000000;
+    assert_int_equal(lookup_batch(r) + lookup_batch(r), 64);
 }
 
 enum { NAMES = 3000 };
