@@ -101,6 +101,7 @@ for tool in $tools; do mkdir "$a/$tool"; one_tool well "$tool"; done
 check_same "without trouble none fails" "$(cat "$work"/well.*.result | grep -vc '^0 ')" 0
 
 # ---- no quorum: B47 ----
+: >"$work/b/tee/other" # This recalls a read lease, so at least one tool must ask the cluster before it writes.
 node_kill 2; node_kill 3
 trouble quorum $((timeout * 2000 + 1500)) EHOSTDOWN ETIMEDOUT
 # each within its timeout of 2 s, with some room for a busy machine
