@@ -76,6 +76,9 @@ static void child_note(struct op *o, const struct listing *l)
     }
     if (!link_follow(o, room, &dentry, &m))
         return;
+    /* An owned volume gets no lease from a mere listing, or its owner would have to wait for a reader that sleeps. */
+    if (!o->q->key.len && volume_session(o->k, o->q->shard, m.attr.ino))
+        return;
     struct kv_attr attr = kv_attr_for(o->q, m.attr);
     bool is_inline = attr.type != KV_DIR && m.tail_len == attr.size;
     recorder_child(o->k->recorder, l->name, &attr, is_inline ? meta_tail(&m) : BYTES_EMPTY);

@@ -399,6 +399,16 @@ static void a_listing_of_the_root_has_no_facts_about_the_list_of_keys(void **sta
     assert_root_facts(KEY_LIST_FILE, "S");
 }
 
+static void a_listing_of_the_root_has_no_facts_about_an_owned_volume(void **state)
+{
+    struct kv_request take = ask(KV_VOLUME_TAKE, A);
+    take.data = bytes_str("host");
+    assert_int_equal(on(r, KV_MKDIR, A), RGKV_OK);
+    assert_root_facts(A, "S N A");
+    assert_int_equal(rig_do(r, take), RGKV_OK);
+    assert_root_facts(A, "S");
+}
+
 static void a_lookup_brings_the_listing_only_of_a_small_directory(void **state)
 {
     make_tree();
@@ -573,6 +583,7 @@ int main(void)
         TEST(a_listing_says_how_far_it_is_complete),
         TEST(a_listing_of_the_root_has_attributes_and_tiny_values_but_no_page),
         TEST(a_listing_of_the_root_has_no_facts_about_the_list_of_keys),
+        TEST(a_listing_of_the_root_has_no_facts_about_an_owned_volume),
         TEST(a_lookup_brings_the_listing_only_of_a_small_directory),
         TEST(a_confined_read_has_no_facts_from_outside),
         TEST(a_batch_has_the_small_values_of_a_range_of_names),
