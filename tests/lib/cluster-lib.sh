@@ -52,7 +52,7 @@ leader_now() { leader=$(node_of_addr "$(sed 's/.* //' "$work/${1:-a}/.ctrl/group
 leader_of() {
     local leader
     wait_until "${within:-20}" leader_now a "$1" || { echo "nobody leads $1" >&2; return 1; }
-    leader_now a "$1" && echo "$leader"
+    echo "$leader"
 }
 
 # said I TEXT: node I has written a line with these words since it was started last.

@@ -3,7 +3,7 @@
 MOUNT/file and the local file COPY are equal before and afterwards. The writers always have several large writes in
 flight. Each of them reads its own writes back, and a reader checks bytes that nobody writes. The reader goes on until
 the mount has counted EXTENT_READS, because extent reads pause on a busy machine. The exit status is 1 if a byte is
-wrong, if the writers make no progress, or if that count takes more than a minute.
+wrong, if the writers make no progress, or if that count takes longer than PATIENCE_S.
 """
 import mmap
 import os
@@ -16,6 +16,7 @@ from random import Random
 
 PAGE, MIB = 4096, 1 << 20
 WRITE_BYTES, WRITERS, EXTENT_READS = 128 << 10, 4, 1500
+PATIENCE_S = 60 * int(os.environ.get("RGKVFS_TIME_FACTOR", "1"))
 UNWRITTEN = range(4 * MIB, 8 * MIB, PAGE)  # The writers use the bytes after this range.
 
 mount, copy = sys.argv[1:]
@@ -49,7 +50,7 @@ def write(number: int) -> int:
 
 
 def main() -> bool:
-    random, wanted, deadline = Random(0), extent_reads() + EXTENT_READS, time.monotonic() + 60
+    random, wanted, deadline = Random(0), extent_reads() + EXTENT_READS, time.monotonic() + PATIENCE_S
     with ThreadPoolExecutor(WRITERS) as pool:
         writers = [pool.submit(write, number) for number in range(WRITERS)]
         try:
@@ -60,7 +61,7 @@ def main() -> bool:
             reader_is_done.set()
         writes = sum(writer.result() for writer in writers)
     os.close(disk)
-    print(f"{writes} writes beside the reads")
+    print(f"{writes} writes beside the reads, {max(0, wanted - extent_reads())} extent reads are missing")
     return writes > WRITERS and extent_reads() >= wanted
 
 

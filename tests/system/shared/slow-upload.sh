@@ -32,8 +32,8 @@ for name in first second; do check_fails "the $name call in an outage fails" mkd
 echo timeout=30 >"$work/a/.ctrl/mount/options"
 node_continue 1
 check "the outage ends" wait_until 30 mkdir -p "$work/a/third"
-echo "one more line" | log
 check_fails "no renewal shows the unfinished file" test -s "$work/b/log"
+echo "one more line" | log # A write so long after the first piece makes the file appear (rgkv-calls(7)).
 exec 3>&-
 check "close succeeds" wait "$writer"
 check "the file is whole" cmp "$work/expected" "$work/b/log"

@@ -58,9 +58,15 @@ def pick_value(random: Random, number: int, size: int) -> bytes:
     return value[:-2] + b".\n" if value.endswith(b"\n\n") else value  # A shell's variable would lose an empty line.
 
 
+read_locks: dict[str, threading.Lock] = {}
+
+
 def read_file(path: str) -> bytes | None:
+    """Reads one name in one thread at a time. An open moves all descriptors of a process to the newest value
+    (rgkv-calls(7)), so two threads would otherwise see the mixtures that they see on ext4."""
     try:
-        return Path(path).read_bytes()
+        with read_locks.setdefault(path, threading.Lock()):
+            return Path(path).read_bytes()
     except FileNotFoundError:
         return None
 
