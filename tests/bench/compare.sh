@@ -143,7 +143,7 @@ old_start() {
     read -ra ports < <(free_ports 3)
     rgkvd=$(realpath "$RGKVFS_OLD/rgkvd") rgkvfs=$(realpath "$RGKVFS_OLD/rgkvfs") RGKVFS_KEY=$work/key-old
     controllers=127.0.0.1:${ports[0]},127.0.0.1:${ports[1]},127.0.0.1:${ports[2]}
-    for node in 4 5 6; do node_addr[n_nodes = node]=127.0.0.1:${ports[node - 4]} && node_start $node; done
+    for node in 4 5 6; do node_addr[$node]=127.0.0.1:${ports[node - 4]} && n_nodes=$node && node_start $node; done
     mount_start old 2>/dev/null && echo "101 ${controllers//,/ }" >"$work/old/.ctrl/join" && settled old &&
         mkdir "$work/old/old" || die "the old cluster does not start"
 }
