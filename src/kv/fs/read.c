@@ -76,7 +76,7 @@ static void child_note(struct op *o, const struct listing *l)
     }
     if (!link_follow(o, room, &dentry, &m))
         return;
-    /* An owned volume gets no lease from a mere listing, or its owner would have to wait for a reader that sleeps. */
+    /* A listing of the root leases no owned volume: the owner's next change would wait for an unresponsive reader. */
     if (!o->q->key.len && volume_session(o->k, o->q->shard, m.attr.ino))
         return;
     struct kv_attr attr = kv_attr_for(o->q, m.attr);

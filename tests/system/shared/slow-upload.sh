@@ -33,7 +33,7 @@ echo timeout=30 >"$work/a/.ctrl/mount/options"
 node_continue 1
 check "the outage ends" wait_until 30 mkdir -p "$work/a/third"
 check_fails "no renewal shows the unfinished file" test -s "$work/b/log"
-echo "one more line" | log # A write so long after the first piece makes the file appear (rgkv-calls(7)).
+echo "one more line" | log # This late write makes the file visible (rgkv-calls(7)), so it follows the check.
 exec 3>&-
 check "close succeeds" wait "$writer"
 check "the file is whole" cmp "$work/expected" "$work/b/log"

@@ -62,8 +62,8 @@ read_locks: dict[str, threading.Lock] = {}
 
 
 def read_file(path: str) -> bytes | None:
-    """Reads one name in one thread at a time. An open moves all descriptors of a process to the newest value
-    (rgkv-calls(7)), so two threads would otherwise see the mixtures that they see on ext4."""
+    """Reads a file under a lock for its path. An open switches the process's descriptors for that file to its newest
+    value (rgkv-calls(7)), so concurrent readers could mix two values, as on ext4."""
     try:
         with read_locks.setdefault(path, threading.Lock()):
             return Path(path).read_bytes()
