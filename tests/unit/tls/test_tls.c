@@ -27,6 +27,7 @@ struct fault {
     bool to_server;
     size_t at;
     size_t passed[2];
+    size_t equal_to; /* The bytes from `at` up to this offset were equal, so DOUBLE could have hit any of them. */
 };
 
 /* All tests run with a system configuration of OpenSSL that forbids Ed25519. The library must ignore it. */
@@ -93,6 +94,8 @@ static void apply_fault(struct fault *f, bool to_server, struct buf *bytes)
         bytes->data[at] ^= 1;
         return;
     }
+    for (size_t i = at; i < bytes->len && bytes->data[i] == bytes->data[at]; i++)
+        f->equal_to = begin + i + 1;
     if (f->change == DOUBLE)
         buf_put_u8(bytes, 0);
     size_t tail = bytes->len - at - 1;
@@ -176,8 +179,8 @@ static void a_damaged_session_never_delivers_wrong_data(void **state)
             struct fault f = {.change = FLIP + n % 3, .to_server = to_server, .at = n / 3};
             p = pair_new(w->a, w->b);
             session(&p, &f);
-            bool behind_all =
-                f.change == DOUBLE && f.at + 1 == whole.passed[to_server]; /* one byte more behind the last record */
+            /* One byte more behind the last record. That record ends with random bytes, which may repeat. */
+            bool behind_all = f.change == DOUBLE && f.equal_to == whole.passed[to_server];
             bool version = f.change == FLIP && f.at == 2; /* the first record's version is ignored (RFC 8446, 5.1) */
             assert_true(received(&p, "", "") || received(&p, "", "put") || received(&p, "done", "") ||
                         ((behind_all || version) && received(&p, "done", "put")));
