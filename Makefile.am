@@ -82,6 +82,7 @@ help:
 	@echo 'make check-asan                  the whole suite with address and undefined-behaviour sanitizers'
 	@echo 'make check-timing                the benchmarks that have limits, such as the 10 s of a takeover; on a quiet machine'
 	@echo 'make bench-everyday              a short form of the speed table, beside MooseFS and GlusterFS; as root'
+	@echo 'make html                        the manual as a web site with search, in html/; it needs Sphinx'
 	@echo 'make deb                         packages for Debian'
 	@echo 'make bundle                      one archive with all libraries, for other distributions'
 	@echo 'make bundles                     that archive for x86-64 and for arm64, with checksums'

@@ -1,6 +1,6 @@
 #!/bin/sh
-# Every page renders without a warning or left-over markup, has a whatis line, is installed and is listed in rgkv(7).
-# man/README.md has the same list, and the pages that it marks for new users have at most 15,000 words together.
+# Every page renders without a warning or left-over markup, has a whatis line, is installed and is listed in the
+# index, man/README.md. The pages that the index marks for new users have at most 15,000 words together.
 # Every option and command of a program is in its page, and every link of every Markdown file resolves.
 # rgkv-status(7) has each kind of problem in the table of its state, and no other kinds.
 # Only rgkv-releases(7) names releases before the previous one, and only those that have a data format.
@@ -16,25 +16,21 @@ trap 'rm -rf "$work"' EXIT
 bad=0
 complain() { echo "$*"; bad=1; }
 
-for source in man/rgkv*.md; do
-    name=$(basename "$source" .md)
+for source in man/*.md; do
+    name=$(basename "$source" .md | sed s/README/rgkv-index.7/)
     page=$work/$name
     sh man/make-page.sh "$source" >"$page"
     man --warnings -E UTF-8 -l "$page" >"$work/text" 2>"$work/warnings"
     [ ! -s "$work/warnings" ] || complain "$source: $(cat "$work/warnings")"
-    ! grep -E '\]\(|\.[1-8]\.md|```|\*\*|^ *: [A-Z]' "$work/text" || complain "$source: markup is left in these lines"
+    ! grep -E '\]\(|\.[1-8]\.md|```|\*\*|<!--|^ *: [A-Z]' "$work/text" || complain "$source: markup is left in these lines"
     lexgrog "$page" | grep -qF "\"${name%.*} - " || complain "$source: the first line is not '# NAME(SECTION): what'"
     grep -qw "man/$name" man/module.am || complain "man/module.am does not list $name"
-    grep -q "^| .*($name.md)" man/rgkv.7.md || complain "man/rgkv.7.md does not list $name"
+    [ "$source" = man/README.md ] || grep -q "^| .*($name.md)" man/README.md || complain "the index does not list $name"
 done
 
-contents() { grep -E '^\| \[rgkv[^|]*\.md\)( ★)? \|' "$1"; }
-contents man/README.md >"$work/contents"
-contents man/rgkv.7.md | diff -U 0 --label man/README.md --label man/rgkv.7.md "$work/contents" - ||
-    complain "man/README.md and man/rgkv.7.md list different pages"
-words=$(sed -n 's,.*](\(.*\)) ★ .*,man/\1,p' "$work/contents" | xargs cat | wc -w)
+words=$(sed -n 's,.*](\(.*\)) ★ |.*,man/\1,p' man/README.md | xargs cat | wc -w)
 [ "$words" -gt 0 ] && [ "$words" -le 15000 ] ||
-    complain "the pages for new users have $words words: move details to a reference page, and do not compress them"
+    complain "the pages for new users have $words words: move details to the specification, and do not compress them"
 
 node_options=src/rgkvd/options.c mount_options=fuse/host/options.c commands=fuse/cli/command/table.c
 problems=src/ctrl/status/status.h notes=man/rgkv-releases.7.md

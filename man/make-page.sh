@@ -2,7 +2,7 @@
 # Prints the manual page of one Markdown file. lowdown converts it; the filters around it bridge the differences
 # between a page that reads well on the web and one that reads well in man(1).
 #
-#   make-page.sh man/NAME.SECTION.md
+#   make-page.sh man/NAME.SECTION.md      README.md becomes rgkv-index(7)
 #
 # The Markdown is GitHub's, with these conventions:
 #
@@ -10,15 +10,17 @@
 #   ## Heading, ### Heading           a section and a subsection
 #   * TERM\                           an item of a definition list; its text follows, indented by two spaces
 #   [text](PAGE.7.md#heading)         becomes text and page; other links become their text, images are left out
+#   <!-- example: NAME -->            names the next code block for the tests, and is left out
 set -eu
 page=$1
-name=$(basename "$page" .md)
+name=$(sed -n '1s/^# \([a-z-]*\)(\([1-8]\)): .*/\1.\2/p' "$page")
 version=$(sed -n 's/^AC_INIT(\[rgkvfs\], \[\(.*\)\]).*/\1/p' "$(dirname "$page")/../configure.ac")
 
 # Rewrites the conventions above as lowdown's dialect.
 prepare() {
     awk '
     function link(text, target,    page, anchor, is_heading) {
+        sub(/^README\.md/, "rgkv-index.7.md", target)
         anchor = tolower(text)
         gsub(/[^a-z0-9_ -]/, "", anchor)
         gsub(/ /, "-", anchor)
@@ -41,6 +43,7 @@ prepare() {
     }
     NR == 1 { sub(/^# /, ""); sub(/\([1-8]\): /, " - "); print "# NAME\n\n" $0; next }
     NR == 3 && !/^#/ { print "# DESCRIPTION\n" }
+    /^ *<!-- .* -->$/ { next }
     !code && /^[^ ]/ { margin = "" }
     /^ *```/ { code = !code }
     code || /^ *```/ { print margin $0; next }

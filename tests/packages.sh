@@ -1,12 +1,13 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --pack | --cross | --basic | --vm | --guests | --nfs | --samba | --file-systems | --arm64]
+#   tests/packages.sh [--build-only | --pack | --cross | --basic | --html | --vm | --guests | --nfs | --samba | --file-systems | --arm64]
 #
 # --build-only is for building, --pack also for packing, --cross also for the other processor's bundle, and --basic for
 # building and the quick tests. --vm has only what tests/vm.sh needs, and --arm64 what the tests on arm64 need.
 # --guests has what tests/long/guests.sh needs beyond --vm.
 # --nfs and --samba install only those servers, for tests/long. --file-systems is for tests/long/file-systems.sh.
+# --html has only what `make html` needs.
 # --build-only, --pack and --cross print apt's output. The standard error gets only a few lines about a wait or a failure.
 set -eu
 packages="gcc make autoconf automake pkg-config libc6-dev libfuse3-dev fuse3 libuv1-dev libtpl-dev librocksdb-dev
@@ -20,7 +21,9 @@ aarch64) cross_packages="clang-22 gcc-x86-64-linux-gnu libc6-dev-amd64-cross" ;;
 *) cross_packages="clang-22 gcc-aarch64-linux-gnu libc6-dev-arm64-cross" ;;
 esac
 basic_packages="libcmocka-dev python3 procps iproute2 man-db git xz-utils"
-test_packages="$pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
+html_packages="python3-sphinx python3-myst-parser furo"
+test_packages="$html_packages
+ $pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy-22 shellcheck pyflakes3 mypy curl chromium
  inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static xfsprogs btrfs-progs
  nginx locales qemu-utils qemu-system-x86 python3-tdb tdb-tools mergerfs bindfs rsyslog clang-22 libclang-rt-22-dev"
@@ -29,6 +32,7 @@ case ${1:-} in
 --pack) want="$packages $driver_packages $pack_packages" ;;
 --cross) want="$packages $driver_packages $pack_packages $cross_packages" ;;
 --basic) want="$packages $driver_packages $basic_packages" ;;
+--html) want=$html_packages ;;
 --vm) want="qemu-system-x86 busybox-static cpio kmod xz-utils" ;;
 --guests) want="libvirt-daemon-system libvirt-clients virtinst qemu-utils systemd dbus openssh-server sudo openssl
  e2fsprogs attr" ;;

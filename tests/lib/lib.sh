@@ -36,6 +36,7 @@ node_transport=()
 
 skip() { echo "SKIP: $*"; exit 77; }
 . "$top_srcdir/tests/lib/failures-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/examples-lib.sh" || exit 1
 
 [ -e /dev/fuse ] || skip "there is no /dev/fuse"
 [ "$(id -u)" = 0 ] || skip "mounting in tests wants root"

@@ -6,8 +6,8 @@
 #     install_build DIRECTORY                   # `make install` on all of them
 #     on 2 systemctl is-system-running          # a command on the second machine
 #     step "what is done" COMMAND…              # prints how long it took; ends the test if it fails
-#     types 2 PAGE /etc/default/rgkvd           # runs the line of that page that contains the text, on machine 2
-#     types_block 2 "PAGE#SECTION" 1            # runs the first code block of that section
+#     types_example 2 PAGE/NAME                 # runs that example of the manual on machine 2 (examples-lib.sh)
+#     types_line 2 PAGE/NAME /etc/default       # runs only its line that contains the text
 #     halt 2; power_on 2                        # a power cut, and a boot
 #     reinstall 2                               # it boots with a new system, and with the programs of install_build
 #     clone 1 2                                 # switches both off, and gives 2 a copy of the disk of 1
@@ -26,6 +26,8 @@ fi
 
 work=/run/rgkvfs-machines
 source=$(cd "$(dirname "${BASH_SOURCE[0]}")/../.." && pwd)
+top_srcdir=$source
+. "$source/tests/lib/examples-lib.sh"
 declare -A pid
 declare -a lower # By machine: the system below its overlay, if that is not this system.
 n_machines=3
@@ -164,33 +166,15 @@ erase() { halt "$1" && umount "$work/$1/root" && rm -rf "${work:?}/$1"; }
 reinstall() { erase "$1" && disk "$1" && power_on "$1" && install_on "$1"; }
 clone() { halt "$1" && erase "$2" && mkdir "$work/$2" && cp -a "$work/$1/upper" "$work/$2/" && overlay "$2"; }
 
-# typed PAGE[#SECTION] TEXT: prints the first command that contains TEXT in a Markdown file.
-typed() {
-    local line section=
-    [[ $1 != *"#"* ]] || section=${1#*#}
-    line=$(section=$section text=$2 awk '
-        /^##+ / { heading = $0; sub(/^[^ ]* /, "", heading) }
-        /^ *```/ { fenced = !fenced; next }
-        (fenced || /^    /) && (ENVIRON["section"] == "" || heading == ENVIRON["section"]) &&
-            index($0, ENVIRON["text"]) && !n++ { sub(/^ */, ""); print }' "$source/${1%%#*}")
-    [ -n "$line" ] || { echo "$1 has no line with $2" >&2; return 1; }
-    printf '%s\n' "$line"
-}
-types() {
-    local command
-    command=$(typed "$2" "$3") && on "$1" bash -ec "$command"
-}
-# block PAGE#SECTION N: prints the Nth code block of a section.
-block() {
-    section=${1#*#} awk -v n="$2" '
-        !fenced && /^##+ / { heading = $0; sub(/^[^ ]* /, "", heading) }
-        /^ *```/ { fenced = !fenced; seen += fenced && heading == ENVIRON["section"]; next }
-        fenced && seen == n && heading == ENVIRON["section"] { print; found = 1 }
-        END { exit !found }' "$source/${1%%#*}" || { echo "$1 has no block $2" >&2; return 1; }
-}
-types_block() {
+# types_example MACHINE NAME [SED_SCRIPT]: runs an example of the manual. The script adapts its names to the test.
+types_example() {
     local commands
-    commands=$(block "$2" "$3") && on "$1" bash -ec "$commands"
+    commands=$(example "$2") && on "$1" bash -ec "$(sed "${3:-}" <<<"$commands")"
+}
+# types_line MACHINE NAME TEXT [SED_SCRIPT]: runs only the example's first line that contains TEXT.
+types_line() {
+    local command
+    command=$(example_line "$2" "$3") && on "$1" bash -ec "$(sed "${4:-}" <<<"$command")"
 }
 install_on() {
     tar -C "$work/installed" -c . | tar -C "$work/$1/root" -x --keep-directory-symlink --no-overwrite-dir &&
