@@ -105,7 +105,7 @@ install() {
     cp "$here/contents" $libdir # Only a complete installation has this file.
     rm $libdir/leftovers
     sync -f $libdir /etc /sbin
-    say "release $version is installed. Its libraries get no updates from this system: see rgkv-install(7)"
+    say "release $version is installed. Its libraries get no updates from this system: see rgkv-install-spec(7)"
 }
 
 # ---- remove ----

@@ -49,7 +49,7 @@ update_sysroot() {
     cross_apt update || true # Some of the repositories may lack this architecture.
     packages=$(newest_packages) || fail "apt's sources do not supply the libraries for $architecture." \
         "Check the network. Ubuntu's default mirrors lack $architecture, so on Ubuntu build in a Debian container:" \
-        "see \"Building the bundles elsewhere\" in rgkv-install(7)."
+        "see \"Building the bundles elsewhere\" in rgkv-setup(7)."
     [ "$packages" != "$(cat "$root/packages" 2>/dev/null)" ] || return 0
     cross_apt install -y --download-only --no-install-recommends "${libraries[@]}"
     rm -rf "$root" "$cross/build" # make would not notice new headers, because they keep the dates of their packages.

@@ -12,7 +12,7 @@ set -euo pipefail
 source=$(realpath "$1") version=$2 processor=${4:-$(uname -m)} root=${5:-}
 . "$source/.package/stage.sh"
 for tool in patchelf dpkg-query; do
-    command -v $tool >/dev/null || { echo "make bundle needs $tool: see rgkv-install(7)" >&2; exit 1; }
+    command -v $tool >/dev/null || { echo "make bundle needs $tool: see rgkv-setup(7)" >&2; exit 1; }
 done
 mkdir -p "$3"
 output=$(realpath "$3")

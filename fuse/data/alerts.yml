@@ -93,7 +93,7 @@ groups:
           severity: warning
         annotations:
           summary: The disk of {{ $labels.node }} is nearly full
-          description: Below 64 MiB the groups that it leads refuse writes. Delete files on the mount, or free some space on the machine.
+          description: Writes fail once most disks of a group have only their reserve of up to 1 GiB left. Delete files on the mount, or free some space on the machine. See rgkv-space(7).
       - alert: RgkvfsVolumeNearlyFull
         expr: max without (instance, job) (rgkv_problems{kind="volume_nearly_full"}) > 0
         for: 5m

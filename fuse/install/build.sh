@@ -23,7 +23,7 @@ can_cross_build() { case "$1 $(fact 0 processor)" in "aarch64 x86_64" | "x86_64 
 # Prefers a bundle given by --bundle, unless the machine has installed packages that this machine can build.
 choose_kind() {
     local processor recipe
-    recipe='"Building the bundles elsewhere" in man/rgkv-install.7.md has a command for that; then add --bundle FILE'
+    recipe='"Building the bundles elsewhere" in man/rgkv-setup.7.md has a command for that; then add --bundle FILE'
     processor=$(fact "$1" processor)
     if packages_fit "$1" && { has "$1" release || [ ! -e "$work/given-$processor" ]; }; then
         set_fact "$1" kind packages

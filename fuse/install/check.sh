@@ -27,8 +27,8 @@ check_mount_points() {
     for machine in $(those_with action join); do
         has "$machine" mounted && has "$machine" role new || continue
         set_fact "$machine" obstacle "$mountpoint is mounted already, and its files would not be copied. Choose" \
-            "another mount point, or unmount it and copy them later: see \"From one machine to three\" in" \
-            "man/rgkv-setup.7.md"
+            "another mount point, or unmount it and copy them later: see \"From the quick start to a cluster\" in" \
+            "man/rgkv-install.7.md"
     done
 }
 

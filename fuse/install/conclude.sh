@@ -142,7 +142,7 @@ conclude() {
     show_facts remount 'Still to remount on '
     if any_has kind bundle; then
         echo "The bundle's libraries get no updates from the system on $(names "$(those_with kind bundle)"):" \
-            "see rgkv-install(7)."
+            "see rgkv-install-spec(7)."
     fi
     if any_has failure || any_has refusal; then # A refusal this late means that `ask` has failed.
         show_facts failure 'install.sh: ' >&2

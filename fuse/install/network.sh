@@ -90,7 +90,8 @@ end_listeners() {
 
 # explain_closed_port ADDRESS
 explain_closed_port() {
-    local callers owner remedy='Open that TCP port in its firewall: "Firewalls" in man/rgkv-setup.7.md has the commands'
+    local callers owner
+    local remedy='Open that TCP port in its firewall: "Firewalls" in man/rgkv-install.7.md has the commands'
     callers=$(those_with cannot_reach "$1") owner=$(those_with address "$1" | first)
     [ -n "$callers" ] || return 0
     ! any_has action join || remedy="$remedy. If the machines share another network, name that by --address"

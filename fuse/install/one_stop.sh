@@ -101,7 +101,7 @@ explain_missing_quorum() {
         "on $(name_of "$1"), $(fact "$1" no_quorum)."
     echo "If its other machines can return, start them, and repeat the command with their names added."
     echo "If they are dead, run \"rgkvfs recover\" on $(name_of "$1"): see \"A group is down\" in" \
-        "man/rgkv-recovery.7.md. Then run the same command again, which starts and upgrades the mounts."
+        "man/rgkv-quorum.7.md. Then run the same command again, which starts and upgrades the mounts."
 }
 
 # Waits until the cluster serves files, and then starts and upgrades the mounts, which is not possible earlier.

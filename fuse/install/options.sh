@@ -29,7 +29,7 @@ A HOST is what you type after ssh, such as second or admin@10.0.0.2. It needs ro
   --yes                  agree to stop all nodes at once, if their data is too old for an upgrade one at a time
   --remove               uninstall rgkvfs from each HOST, but keep data, secret and passwords; this machine is localhost
 
-You can interrupt the command and run it again. man/rgkv-install.7.md has the details.
+You can interrupt the command and run it again. man/rgkv-install-spec.7.md has the details.
 TEXT
 }
 

@@ -99,7 +99,7 @@ enum rgkv_err datadir_raise_format(const char *dir, struct manifest *m, struct b
     if (m->format < FORMAT_FLOOR && m->cluster && access(path, F_OK) != 0)
         return FAILURE(why, RGKV_CONFLICT,
                        "this node's data is older than release %s, so its cluster must be upgraded with one stop: run "
-                       "install.sh, or unmount the old mounts, stop all nodes and create %s; see rgkv-upgrade(7)",
+                       "install.sh, or unmount the old mounts, stop all nodes and create %s; see rgkv-one-stop(7)",
                        FLOOR_RELEASE, path);
     m->format = MAX(m->format, FORMAT_FLOOR);
     return RGKV_OK;
@@ -131,5 +131,5 @@ void datadir_advise(const char *dir, struct buf *why)
 {
     const char *state = getenv("STATE_DIRECTORY");
     if (state && strcmp(state, dir) != 0 && why->len && memmem(why->data, why->len, dir, strlen(dir)))
-        buf_printf(why, ". The service can write only to %s: see \"Data on another disk\" in rgkv-setup(7)", state);
+        buf_printf(why, ". The service can write only to %s: see \"Data on another disk\" in rgkv-disks(7)", state);
 }

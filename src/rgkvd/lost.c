@@ -107,7 +107,7 @@ static void print_lacking_group(const struct options *o, const struct known_grou
 
 static void print_lacking(const struct options *o, const struct manifest *m, struct bytes groups, struct buf *out)
 {
-    const char *head = "This node lacks these groups, as it saw them last. See rgkv-recovery(7):\n";
+    const char *head = "This node lacks these groups, as it saw them last. See rgkv-quorum(7):\n";
     for (struct known_group g; known_groups_next(&groups, &g);) {
         if (has_replica(m, g.gid))
             continue;

@@ -100,7 +100,7 @@ static enum rgkv_err choose_store(struct init *in, struct buf *why)
     if (wanted || mounted)
         memcpy(in->store, store, sizeof store);
     else if (found)
-        printf("The files of the private store %s are not taken over; rgkv-setup(7) shows how to copy them.\n", store);
+        printf("The files of the private store %s are not taken over; to copy them, see rgkv-install(7).\n", store);
     return services_check_no_others(s, why);
 }
 

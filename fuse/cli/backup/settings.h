@@ -1,4 +1,4 @@
-/* The settings of backups, which `rgkvfs backup` and `rgkvfs restore` share (rgkv-backup(7), "Settings"). */
+/* The settings of backups, which `rgkvfs backup` and `rgkvfs restore` share (rgkv-backup-spec(7)). */
 #ifndef RGKV_FUSE_BACKUP_SETTINGS_H
 #define RGKV_FUSE_BACKUP_SETTINGS_H
 

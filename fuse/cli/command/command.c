@@ -34,12 +34,19 @@ void command_print_usage(void)
 {
     printf("usage: rgkvfs [CONTROLLER,CONTROLLER,...] MOUNTPOINT [-o OPTIONS] [-f] [-d]\n"
            "       rgkvfs COMMAND [ARGUMENT...] [MOUNTPOINT]\n\n"
-           "Mounts a replicated key/value store. CONTROLLER is HOST:PORT. Without\n"
-           "controllers it starts a node of its own, which ends with the mount. But\n"
-           "on a machine of a cluster, -o volume=NAME mounts that cluster's volume.\n");
-    ARRAY_FOR_EACH(const struct command, c, commands, n_commands) {
-        if (c->heading)
-            printf("\n%s:", c->heading);
+           "Mounts a replicated key/value store, in which each key is a file:\n"
+           "  echo hello > /mnt/kv/greeting    put: replace the value in one step\n"
+           "  cat /mnt/kv/greeting             get: read the newest value\n"
+           "  echo line >> /mnt/kv/log         append: add the line exactly once\n"
+           "  cat /mnt/kv/.ctrl/status         the files in .ctrl control the cluster\n"
+           "CONTROLLER is the HOST:PORT of a node, which runs rgkvd. Without controllers, a\n"
+           "mount of all files is a private store on this machine.\n\n"
+           "Commands for every day:\n");
+    const struct command *c = commands;
+    for (; !c->topic; c++)
+        printf("  %-10s  %s\n", c->name, c->summary);
+    printf("\nMore commands:");
+    for (; c < commands + n_commands; c++) {
         if (c->topic)
             printf("\n  %-21s", c->topic);
         printf(" %s", c->name);
@@ -47,7 +54,7 @@ void command_print_usage(void)
     printf("\n\nrgkvfs help COMMAND explains a command, and rgkvfs help options the options of a\n"
            "mount. The manual begins with man rgkv.\n\n"
            "Exit status of most commands: 0 success, 1 refused, 2 the cluster does not\n"
-           "answer, 3 wrong usage or no mount. For monitoring, use check.\n");
+           "answer, 3 wrong usage or no mount.\n");
 }
 
 static int print_help(const struct command *c, const char *word)

@@ -47,9 +47,7 @@ static int command_version(const struct invocation *in)
 const struct command commands[] = {
     {
         .name = "status",
-        .heading = "Commands for every day",
-        .topic = "See the state",
-        .summary = "show the state of the cluster, and what to do",
+        .summary = "for people: show the cluster's problems, and what to do about them",
         .details = "  --verbose   also show all notices, the groups, the mounts and the latest events\n",
         .syntax = ARG_JSON | ARG_VERBOSE | ARG_CLUSTER,
         .unmounted = command_status_unmounted,
@@ -57,14 +55,22 @@ const struct command commands[] = {
     },
     {
         .name = "check",
-        .summary = "say in one line whether the cluster is sound (healthy), degraded or down",
-        .details = "For monitoring. Exit status: 0 sound, 1 degraded, 2 down, 3 wrong usage or no mount.\n"
+        .summary = "for monitoring: say in one line whether anything needs repair",
+        .details = "Exit status: 0 sound (healthy), 1 degraded, 2 down, 3 wrong usage or no mount.\n"
                    "It takes at most 7 s, also without a quorum or if the mount hangs.\n",
         .syntax = ARG_JSON | ARG_CLUSTER,
         .dead_mount = true,
         .prepare = command_check_supervise,
         .unmounted = command_check_unmounted,
         .run = command_check,
+    },
+    {
+        .name = "health",
+        .summary = "for scripts: say at once whether this mount can use the files",
+        .details = "Unlike check, it says ok while a machine is lost, as long as all files can be read and written.\n"
+                   "Exit status: 0 ok, 1 degraded, 2 down.\n",
+        .syntax = ARG_JSON,
+        .run = command_health,
     },
     {
         .name = "machines",
@@ -74,9 +80,8 @@ const struct command commands[] = {
     },
     {
         .name = "init",
-        .topic = "Set up machines",
         .operands = "[--data DIR] [--address HOST[:PORT]] [--take-over[=DIR]] MOUNTPOINT",
-        .summary = "begin a cluster on this machine, and mount it",
+        .summary = "create a cluster on this machine, and mount it",
         .details = "It needs root, can be repeated, and prints the command for the other machines.\n\n"
                    "  --data DIR              keep the node's data in this new or empty directory\n"
                    "  --address HOST[:PORT]   the address at which the others reach this machine\n"
@@ -117,7 +122,7 @@ const struct command commands[] = {
     {
         .name = "remove",
         .operands = "HOST",
-        .summary = "take a machine out of the cluster; other machines take its copies",
+        .summary = "take a machine out of the cluster; others take over its copies",
         .details = "HOST is a host name or an address. Only --force accepts fewer copies.\n"
                    "The cluster goes on if the command is interrupted; repeat it to see the progress.\n",
         .syntax = ARG_FORCE,
@@ -134,7 +139,7 @@ const struct command commands[] = {
     },
     {
         .name = "volume",
-        .topic = "Volumes and backups",
+        .summary = "create, mount, snapshot and roll back volumes, as for databases",
         .help = volume_command_help,
         .syntax = SYNTAX_RAW, /* Each verb has its own. */
         .own_operands = true,
@@ -202,7 +207,6 @@ const struct command commands[] = {
     },
     {
         .name = "heal",
-        .heading = "More commands",
         .topic = "Copies and repairs",
         .operands = "[TIME|on|off]",
         .summary = "show or set how soon an unreachable machine is replaced",
@@ -239,7 +243,7 @@ const struct command commands[] = {
         .name = "repair",
         .summary = "rebuild the copies that verify has found faulty",
         .details = "If most copies are damaged, the first new copy needs a spare, or free space beside the old one.\n"
-                   "Without either, --force deletes one damaged copy first. See rgkv-verify(7) for the risk.\n",
+                   "Without either, --force deletes one damaged copy first. See rgkv-damage(7) for the risk.\n",
         .syntax = ARG_FORCE,
         .run = command_repair,
     },
@@ -250,7 +254,7 @@ const struct command commands[] = {
         .summary = "continue with the best copies if a group cannot work any more",
         .details =
             "It needs the cluster secret, says what will be lost, and asks before it acts. Groups that work are\n"
-            "left alone. It can be interrupted and repeated. See rgkv-recovery(7).\n\n"
+            "left alone. It can be interrupted and repeated. See rgkv-quorum(7).\n\n"
             "  --lost MACHINE,...   give these unreachable machines up\n"
             "  --discard MACHINE    delete the old copies that this machine has kept after a recovery\n"
             "  --export DIR         duplicate this machine's old copies into DIR, so that you can mount them\n"
@@ -273,15 +277,8 @@ const struct command commands[] = {
         .run = command_resume,
     },
     {
-        .name = "health",
-        .topic = "Monitoring",
-        .summary = "say at once whether the cluster serves: ok, degraded or down",
-        .details = "Exit status: 0 ok, 1 degraded, 2 down.\n",
-        .syntax = ARG_JSON,
-        .run = command_health,
-    },
-    {
         .name = "page",
+        .topic = "Monitoring",
         .operands = "[on [ADDRESS] | off]",
         .summary = "show or set whether this machine's node serves the cluster's web page",
         .details = "ADDRESS is PORT, HOST or HOST:PORT, by default 127.0.0.1:7480. The page has no password.\n"
@@ -311,7 +308,7 @@ const struct command commands[] = {
         .summary = "create a credential for another machine, and print its key file",
         .details = "read and write need PATH, a directory below the cluster's root, or / for all files. max= sets a\n"
                    "quota. The key file works once, and within an hour. With reusable it can be copied, may be\n"
-                   "read-only, and works until you revoke it. See rgkv-security(7).\n\n"
+                   "read-only, and works until you revoke it. See rgkv-clients(7).\n\n"
                    "  (umask 077; rgkvfs invite web write projects/web > web.key)\n",
         .count_operands = command_invite_operands,
         .run = command_invite,

@@ -15,10 +15,9 @@ enum command_subject {
 
 struct command {
     const char *name;
-    const char *heading;  /* In rgkvfs --help, a part with this heading begins at this command; or NULL. */
     const char *topic;    /* In rgkvfs --help, a line with this label begins at this command; or NULL. */
     const char *operands; /* The words before MOUNTPOINT. NULL: there are none. They are optional if "[" comes first. */
-    const char *summary;  /* One short line for rgkvfs NAME --help. */
+    const char *summary;  /* One short line for rgkvfs NAME --help, and for rgkvfs --help before the first topic. */
     const char *details;  /* Further lines for it, or NULL. */
     unsigned syntax;      /* The options of the command, and how they may be written (frame/args.h). */
     int usage_status;     /* The exit code for a wrong option. 0 stands for COMMAND_WRONG. */

@@ -171,11 +171,11 @@ static const char *sentence_of(int number)
     case ENOENT:
     case ECONNREFUSED:
         return "not upgraded: it needs a remount. It is too old, has ended, has lost its socket, or was started in "
-               "another container; see rgkv-upgrade(7)";
+               "another container; see rgkv-upgrade-spec(7)";
     case EACCES:
         return "not upgraded: only root and the mount's owner may upgrade it";
     case EPERM:
-        return "not upgraded: the directory of its socket is not private; see rgkv-upgrade(7)";
+        return "not upgraded: the directory of its socket is not private; see rgkv-upgrade-spec(7)";
     default:
         return strerror(number);
     }

@@ -32,7 +32,7 @@ static void print_findings(struct bytes state, const char *name, const char *par
 static bool print_hopeless(struct bytes state)
 {
     if (has_repair(state, "impossible"))
-        puts("A group without a quorum of healthy members cannot be repaired: see rgkv-verify(7).");
+        puts("A group without a quorum of healthy members cannot be repaired: see rgkv-damage(7).");
     if (has_repair(state, "risky"))
         puts("Nothing is deleted. Free some space or connect a spare: see rgkvfs status.\n"
              "rgkvfs repair --force " REPAIR_RISK ".");
@@ -117,7 +117,7 @@ static int report_damaged_files(const char *mount, int code, bool required)
         code = code ? code : COMMAND_DOWN;
     } else if (!number && list.len) {
         printf("These files have data that is damaged on all members that answer; "
-               "see \"Files are damaged\" in rgkv-recovery(7):\n%s",
+               "see \"Files are damaged\" in rgkv-damage(7):\n%s",
                buf_string(&list));
         code = COMMAND_REFUSED;
     }

@@ -109,7 +109,7 @@ bool reply_begin(const char *mount, struct buf *why)
     if (is_too_old) {
         buf_printf(why, "the mount at ");
         quote_name(why, bytes_str(mount));
-        buf_printf(why, " runs a release before %s: see \"Older mounts\" in rgkv-upgrade(7)", FLOOR_RELEASE);
+        buf_printf(why, " runs a release before %s: see \"Older mounts\" in rgkv-one-stop(7)", FLOOR_RELEASE);
     } else if (answers) {
         patience_extend(read_number(mount, "mount/options", "timeout"));
     }

@@ -1,4 +1,4 @@
-/* Prints the entries of a scan as lines of JSON, in bounded memory. rgkv-keys(7) has the format. Pure. */
+/* Prints the entries of a scan as lines of JSON, in bounded memory. rgkv-keys-spec(7) has the format. Pure. */
 #ifndef RGKV_FUSE_KEYS_RECORD_H
 #define RGKV_FUSE_KEYS_RECORD_H
 

@@ -131,7 +131,7 @@ enum rgkv_err address_await_knock(int listener, const char *addr, struct buf *wh
     return FAILURE(
         why, RGKV_UNREACHABLE,
         "the cluster cannot connect to this machine at %s: open TCP port %s in the firewall, or give another "
-        "--address. See \"Firewalls\" in rgkv-setup(7)",
+        "--address. See \"Firewalls\" in rgkv-install(7)",
         addr, port_of(addr));
 }
 

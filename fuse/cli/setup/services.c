@@ -110,7 +110,7 @@ enum rgkv_err services_check_mount_is_own(const struct services *s, const struct
     return FAILURE(
         why, RGKV_EXISTS,
         "%s is mounted already, and its files would not be copied to the cluster. Choose another mount point, "
-        "or mount them elsewhere first: see \"From one machine to three\" in rgkv-setup(7)",
+        "or mount them elsewhere first: see \"From the quick start to a cluster\" in rgkv-install(7)",
         s->mountpoint);
 }
 

@@ -57,7 +57,7 @@ survey() {
     describe_obstacles | report_lines refusal
     running_old_nodes | while read -r process directories; do
         [ "$process" = "$(node_pid)" ] || report refusal "the node of $directories is not the service rgkvd, and" \
-            "needs \"One stop by hand\" in man/rgkv-upgrade.7.md"
+            "needs \"One stop by hand\" in man/rgkv-one-stop.7.md"
     done
     directories=$(old_directories "$1")
     printf '%s\n' "$directories" | report_lines below_floor

@@ -176,7 +176,7 @@ void successor_release_archive(struct archive *a, unsigned tag, char *release, s
     if (strverscmp(release, FLOOR_RELEASE) >= 0)
         return;
     struct buf why = {0};
-    buf_printf(&why, "a mount of a release before %s cannot be upgraded in place: see rgkv-upgrade(7)", FLOOR_RELEASE);
+    buf_printf(&why, "a mount of a release before %s cannot be upgraded in place: see rgkv-one-stop(7)", FLOOR_RELEASE);
     archive_fail(a, buf_string(&why));
     buf_release(&why);
 }

@@ -1,4 +1,4 @@
-/* The grammar of one line of a transaction; rgkv-txn(7) describes it for users. Pure.
+/* The grammar of one line of a transaction; rgkv-txn-spec(7) describes it for users. Pure.
  *
  *     if PATH etag TAG | version N | absent | exists | = VALUE
  *     put PATH = VALUE | put PATH COUNT          and the same for append

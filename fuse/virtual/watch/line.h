@@ -1,4 +1,4 @@
-/* The texts of a watch: the lines that it prints, and the position in its name (man/rgkv-watch.7.md). Pure.
+/* The texts of a watch: the lines that it prints, and the position in its name (man/rgkv-watch-spec.7.md). Pure.
  *
  *     OPERATION REVISION PATH [PATH]
  *

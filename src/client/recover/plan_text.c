@@ -97,7 +97,7 @@ static void print_unusable(const struct recover_machine *m, struct buf *out)
     if (!m->state.node)
         buf_printf(out, " has stopped answering. Run this command again.\n");
     else
-        buf_printf(out, " has a data format from before release %s. Upgrade the nodes first: see rgkv-upgrade(7).\n",
+        buf_printf(out, " has a data format from before release %s. Upgrade the nodes first: see rgkv-one-stop(7).\n",
                    FLOOR_RELEASE);
 }
 

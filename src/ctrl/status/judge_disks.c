@@ -233,7 +233,7 @@ void judge_damage(struct status *s)
             struct problem *p = problem_add(&s->problems, PROBLEM_REPLICA_FAULTY, m->addr,
                                             "member %lu of %s on %s has damaged files on its disk", m->id,
                                             ctrl_group_name(g->group.gid, name), m->addr);
-            remedy_add(p, REMEDY_INSPECT, m->addr, "The log of rgkvd names the file. See rgkv-verify(7).");
+            remedy_add(p, REMEDY_INSPECT, m->addr, "The log of rgkvd names the file. See rgkv-damage(7).");
         }
 }
 

@@ -41,7 +41,7 @@ void advise_unrepairable(const struct status *s, const struct ctrl_group *g, str
 {
     const struct status_group *stuck = stuck_for_files(s);
     const struct verify_record *record = s->plan->verification.record;
-    buf_printf(&p->detail, "The group has no quorum of healthy members to repair from: see rgkv-verify(7).");
+    buf_printf(&p->detail, "The group has no quorum of healthy members to repair from: see rgkv-damage(7).");
     if (stuck) {
         advise_blocked(s, stuck, p);
         return;
@@ -118,7 +118,7 @@ static void add_open(struct status *s, const struct fleet *f, const struct copy_
         buf_printf(&p->text, "; until the repair its log grows with each write");
     if (stage == REPAIR_AWAITS_OTHERS && leads_rescue(s, &g, d))
         buf_printf(&p->detail, "After a long absence no member can catch up from this copy: "
-                               "see \"Without an intact copy\" in rgkv-verify(7).");
+                               "see \"No copy is known to be intact\" in rgkv-damage(7).");
     advise(s, f, &g, stage, p);
 }
 

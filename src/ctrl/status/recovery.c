@@ -65,7 +65,7 @@ static void judge_rivals(struct status *s)
     }
     buf_printf(&p->detail, ". Such a copy may have files that the mounts do not show. Until it is discarded, the "
                            "recovery does not end, and the cluster may be unable to replace lost copies.");
-    remedy_add(p, REMEDY_INSPECT, NULL, "To read a rival copy, see \"A shard has a rival\" in rgkv-recovery(7).");
+    remedy_add(p, REMEDY_INSPECT, NULL, "To read a rival copy, see \"A shard has a rival\" in rgkv-quorum(7).");
     struct remedy *r = remedy_add(p, REMEDY_RUN, NULL, "If you need nothing from the rival copies, delete them.");
     r->loses_data = true;
     remedy_set_script(r, "echo discard %lu > .ctrl/acknowledge", ctrl_recovery_version(s->view));

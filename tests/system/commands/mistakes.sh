@@ -30,7 +30,8 @@ check "a control file as a command" says 3 "the file MOUNTPOINT/.ctrl/keys" "$rg
 check "a misspelt option of a command" says 3 "did you mean --json?" "$rgkvfs" status --jsno "$work/a"
 check "--json comes anywhere" says 0 '"' "$rgkvfs" nodes "$work/a" --json
 check "a rate per second is no mount point" says 3 "at least 64K" env -C "$work/a" "$rgkvfs" verify 1K/s
-commands=$("$rgkvfs" --help | sed -n '/^Commands/,/^$/s/^  .*   //p' | xargs -n 1)
+commands=$("$rgkvfs" --help |
+    sed -n '/^Commands/,/^$/s/^  \([a-z]*\) .*/\1/p; /^More/,/^$/s/^  .*   //p' | xargs -n 1)
 check "the usage lists the commands" grep -qx settled <<<"$commands"
 for command in $commands; do
     check "$command has --help" says 0 "usage: rgkvfs $command" "$rgkvfs" "$command" --help

@@ -124,13 +124,16 @@ done
 # ---- help ----
 
 usage=$(run --help)
-check "the usage fits on a screen" test "$(wc -l <<<"$usage")" -le 24 -a "$(wc -L <<<"$usage")" -le 80
-check_same "it lists all commands" "$(sed -n '/^Commands/,/^$/s/^  .*   //p' <<<"$usage" | xargs -n 1)" "$commands"
-listed() { sed -n "$1" <<<"$usage" | sed -n 's/^  .*   //p' | xargs; }
-check_same "a dozen everyday commands come first" "$(listed '/^Commands/,/^More/p')" \
-    "status check machines init token connect remove replace volume umount snapshots backup restore"
-check_same "those for groups and shards come last" "$(listed '/^More/,/^$/p' | grep -o 'nodes .*')" \
+check "the usage is short" test "$(wc -l <<<"$usage")" -le 40 -a "$(wc -L <<<"$usage")" -le 80
+check "it shows put, get and append" grep -Pzq ' > .* put: .*\n  cat .* get: .*\n.* >> .* append: ' <<<"$usage"
+described=$(sed -nE '/^Commands/,/^$/s/^  ([a-z]+)  +[a-z]+ .{30,}/\1/p' <<<"$usage" | xargs)
+others=$(sed -n '/^More/,/^$/s/^  .*   //p' <<<"$usage" | xargs)
+check_same "it lists all commands" "$described $others" "$(xargs <<<"$commands")"
+check_same "it describes the everyday commands" "$described" \
+    "status check health machines init token connect remove replace volume umount snapshots backup restore"
+check_same "those for groups and shards come last" "nodes ${others#* nodes }" \
     "nodes shards moves settled join leave move"
+check "the usage of rgkvd fits 80 columns" test "$("$rgkvd" --help | wc -L)" -le 80
 check_same "version is a command, too" "$(run version)" "$(run --version)"
 for command in $commands; do
     check "help $command" says 0 "usage: rgkvfs $command" help "$command"
