@@ -7,7 +7,7 @@ cd "${top_srcdir:-.}"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-# The programs in tests/tools belong to no target, and a name in a comment runs nothing.
+# Collects the names that tests cite. It skips tests/tools, which no target runs, and comments, which run nothing.
 find tests/{lib,smoke,system,releases,long} -name '*.sh' -exec grep -hv '^ *#' {} + |
     grep -oE '\bexamples [a-z-]+|[a-z0-9./-]+/[a-z0-9-]+' | sort -u >"$work/cited"
 

@@ -131,7 +131,7 @@ const struct command commands[] = {
     {
         .name = "replace",
         .operands = "OLD NEW",
-        .summary = "move the copies of a machine to another, and remove it",
+        .summary = "move a machine's copies to another, and remove the old one",
         .details = "OLD may be dead. NEW must run already: see rgkvfs connect. Only --force accepts fewer copies.\n"
                    "The cluster goes on if the command is interrupted; repeat it to see the progress.\n",
         .syntax = ARG_FORCE,
@@ -139,7 +139,7 @@ const struct command commands[] = {
     },
     {
         .name = "volume",
-        .summary = "create, mount, snapshot and roll back volumes, as for databases",
+        .summary = "create, mount, snapshot and roll back volumes for databases",
         .help = volume_command_help,
         .syntax = SYNTAX_RAW, /* Each verb has its own. */
         .own_operands = true,
@@ -166,7 +166,7 @@ const struct command commands[] = {
     {
         .name = "backup",
         .operands = "[[--every PERIOD] MOUNTPOINT -- COMMAND...]",
-        .summary = "back up a new snapshot, on one machine at a time",
+        .summary = "take a snapshot and back it up, on one machine at a time",
         .details = "Without arguments, it backs up now, as /etc/default/rgkvfs-backup says. A COMMAND runs in the\n"
                    "snapshot. status shows the age of the last success. See rgkv-backup(7).\n\n"
                    "  --every PERIOD    do nothing if this period, such as 1d, has its backup, or one is running\n"
