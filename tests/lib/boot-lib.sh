@@ -25,11 +25,10 @@ add_service() {
 }
 
 services_start() {
-    types_block 1 "man/rgkv-volumes.7.md#Mount a volume at each boot" 1 2>/dev/null || return 1
+    types_example 1 volumes/mount-volume-each-1 2>/dev/null || return 1
     on 1 sed -i 's/volume=db/&,timeout=1/' /etc/default/rgkvfs@srv-db # A start at boot must outlast this.
     add_service db BindsTo=rgkvfs@srv-db.service After=rgkvfs@srv-db.service || return 1
-    typed "man/rgkv-volumes.7.md#Mount a volume at each boot" '/srv/db rgkvfs' |
-        sed 's/\<db\>/tab/g' >>"$work/1/root/etc/fstab"
+    example volumes/mount-volume-each-2 | sed 's/\<db\>/tab/g' >>"$work/1/root/etc/fstab"
     on 1 mkdir /srv/tab && add_service tab RequiresMountsFor=/srv/tab
 }
 containers_start() {
@@ -122,10 +121,10 @@ volume_is_taken() {
 }
 
 addresses_change() {
-    local i started recipe="man/rgkv-recovery.7.md#Addresses changed"
+    local i started
     started=$(engine container inspect -f '{{.State.StartedAt}}' one)
     for i in 1 2 3; do set_address $i 10.1.0.$i; done
-    for i in 1 2 3; do step "machine $i follows the recipe for new addresses" types_block $i "$recipe" 2; done
+    for i in 1 2 3; do step "machine $i gets the new settings" types_example $i recovery/addresses-changed-2; done
     step "a container writes again" on 1 timeout 90 "$engine" exec one sh -c 'echo new >/data/new && sync /data/new'
     step "without a restart" test "$(engine container inspect -f '{{.State.StartedAt}}' one)" = "$started"
     step "and can be restarted" engine restart two

@@ -5,7 +5,6 @@
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "$0")/../lib/machines-lib.sh"
-page=man/rgkv-backup.7.md
 
 record_has() { on "$1" grep -qE -- "$2" /mnt/kv/.ctrl/backup; }
 state_is() { [[ $(on "$1" rgkvfs check /mnt/kv) == "$2"* ]]; }
@@ -29,8 +28,8 @@ hurry() {
         >"$work/$1/root/etc/systemd/system/rgkvfs-backup.service.d/test.conf"
     on "$1" systemctl daemon-reload && on "$1" systemctl restart rgkvfs-backup.timer
 }
-enables() { types_block "$1" "$page#The timer" 1; }
-disables() { types_block "$1" "$page#The timer" 2; }
+enables() { types_example "$1" backup/timer-1; }
+disables() { types_example "$1" backup/timer-2; }
 logged() { on "$1" journalctl -u rgkvfs-backup | grep -F -- "$2"; }
 copies_are() { [ "$(cat "$work"/?/root/var/backups/kv/note | wc -l)" = "$1" ]; }
 # These lines have always reached the command, so they must mean to rgkvfs what they mean to systemd.

@@ -43,13 +43,11 @@ voters() {
 
 # ---- three commands ----
 
-manual() {
-    typed "man/rgkv-setup.7.md#Setting up with init and connect" "rgkvfs $1" | sed 's/rgkvfs //; s/ <<<.*//'
-}
+arguments_of() { example "$1" | sed 's/rgkvfs //; s/ <<<.*//'; }
 # shellcheck disable=SC2046 # the words of the command
-types_manual() { interrupted "$1" $(manual "$2") <<<"${token:-}"; }
+types_manual() { interrupted "$1" $(arguments_of "$2") <<<"${token:-}"; }
 step "a private store with a file" on 1 sh -ec 'mkdir -p /mnt/kv; rgkvfs /mnt/kv; echo hello >/mnt/kv/greeting'
-step "init" types_manual 1 init
+step "init" types_manual 1 setup/setting-up-with-1
 token=$(grep -om 1 'rgkv1-[^ ]*' "$work/said")
 step "a client connects" connect 6 --client
 step "it runs no node" on 6 sh -c '! systemctl -q is-active rgkvd'
@@ -58,10 +56,10 @@ on 6 touch /root/acknowledged
 on 6 sh -ec 'i=0; until [ -e /run/stop ]; do
     i=$((i + 1)); echo $i >>/mnt/kv/log; echo $i >>/root/acknowledged; sleep 0.05; done' </dev/null &
 writer=$!
-step "the second machine connects" types_manual 2 connect
+step "the second machine connects" types_manual 2 setup/setting-up-with-2
 step "it has no vote" eventually has_role non-voter 2
 step "status says that writes rest on one disk" eventually status_says "one disk"
-step "the third machine connects" types_manual 3 connect
+step "the third machine connects" types_manual 3 setup/setting-up-with-2
 step "it says how many may fail" said "(1|[Oo]ne) machine may fail"
 voters 1 2 3
 step "none of three can be removed" refuses 1 remove kv3
@@ -130,9 +128,8 @@ step "the cluster is sound" eventually is_sound_with 4 5 13
 
 # ---- the whole network gets other addresses ----
 
-recipe='man/rgkv-recovery.7.md#Addresses changed'
 for i in 3 4 5 6; do set_address $i 10.1.0.$((i - 2)); done
-for i in 3 4 5 6; do step "machine $i is reconfigured" types_block $i "$recipe" 2; done
-for i in 3 4 5 6; do step "machine $i mounts again" types $i "$recipe" rgkvfs@mnt-kv; done
+for i in 3 4 5 6; do step "machine $i is reconfigured" types_example $i recovery/addresses-changed-2; done
+for i in 3 4 5 6; do step "machine $i mounts again" types_line $i recovery/addresses-changed-3 rgkvfs@mnt-kv; done
 for i in 3 4 5 6; do step "machine $i has the files" eventually has_files $i; done
 echo "machines: all done"

@@ -5,7 +5,6 @@
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "$0")/../lib/machines-lib.sh"
-page=man/rgkv-notify.7.md
 
 fails() { ! "$@"; }
 is_off() { [ "$(on 1 systemctl is-enabled rgkvfs-notify.timer)" = disabled ]; }
@@ -33,8 +32,8 @@ step "the timer is off by default" is_off
 step "the service fails without a command" fails on 1 systemctl start rgkvfs-notify
 step "and says so" wait_until 20 logged "is not set in /etc/default/rgkvfs-notify"
 step "mail is installed" install_mail
-step "the manual's settings" types_block 1 "$page#Setting it up" 1
-step "the manual's start" types_block 1 "$page#Setting it up" 3
+step "the manual's settings" types_example 1 notify/setting-it-up-1
+step "the manual's start" types_example 1 notify/setting-it-up-3
 step "the first run reports" wait_until 20 last_is sound
 step "the timer is made quick" hurry
 step "the node stops" on 1 systemctl stop rgkvd

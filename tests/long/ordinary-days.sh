@@ -225,7 +225,7 @@ disk_is_late() {
 data_moves() {
     local old=$disk recipe
     disk=$(tr ab ba <<<"$disk")
-    recipe=$(block "man/rgkv-setup.7.md#Moving the data" 1)
+    recipe=$(example disks/moving-data)
     step "the recipe moves the data to /srv/$disk" on 3 bash -ec \
         "mountpoint -q /srv/$disk || mount /srv/$disk; ${recipe/\/srv//srv/$disk}"
     step "the old copy is gone" test -z "$(on 3 find "/srv/$old/rgkv" -mindepth 1)"

@@ -1,5 +1,5 @@
 #!/bin/bash
-# Types the recipes of rgkv-setup(7) and rgkv-services(7) that need other programs, on three systems with systemd.
+# Runs the recipes of the manual that need other programs, on three systems with systemd.
 # It installs Caddy and cryptsetup there.
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
@@ -14,7 +14,6 @@ if [ -z "${RGKVFS_DEBS:-}" ] && [ "$(id -u)" = 0 ]; then # The machines cannot d
 fi
 . "$(dirname "$0")/../lib/machines-lib.sh"
 . "$(dirname "$0")/../lib/podman-lib.sh"
-setup=man/rgkv-setup.7.md services=man/rgkv-services.7.md
 machines_start
 step "make install" install_build "$build"
 install_packages() {
@@ -26,7 +25,6 @@ step "the programs are installed" all install_packages
 
 # ---- from one node to three ----
 
-grow="man/rgkv-groups.7.md#From one node to three"
 step "a cluster of one node" on 1 sh -ec '
     echo RGKVD_OPTIONS=\"--controllers 10.0.0.1\" >/etc/default/rgkvd
     printf "RGKVFS_CONTROLLERS=10.0.0.1\nRGKVFS_OPTIONS=allow_other\n" >/etc/default/rgkvfs
@@ -35,13 +33,11 @@ step "a cluster of one node" on 1 sh -ec '
 sum=$(on 1 cksum /mnt/kv/large)
 on 1 sh -ec 'n=0; until [ -e /run/grown ]; do echo $((n += 1)) >>/mnt/kv/count; sleep 0.02; done' &
 appender=$!
-for i in 2 3; do copy_key $i && step "node $i starts" types_block $i "$grow" 2; done
-step "they become members" types_block 1 "$grow" 3
+for i in 2 3; do copy_key $i && step "node $i starts" types_example $i groups/from-one-node-2; done
+step "they become members" types_example 1 groups/from-one-node-3
 on 1 touch /run/grown
 step "a program that appended meanwhile saw no error" wait $appender
-for i in 2 3; do
-    step "machine $i mounts" types_block $i "man/rgkv-groups.7.md#Set up a cluster by hand" 3
-done
+for i in 2 3; do step "machine $i mounts" types_example $i setup/set-up-cluster-3; done
 halt 1
 step "the files outlive the first machine" test "$(on 2 cksum /mnt/kv/large)" = "$sum"
 step "with every line once" on 3 awk '$0 != NR { exit 1 } END { exit !NR }' /mnt/kv/count
@@ -50,11 +46,10 @@ step "the first machine is back" wait_until 90 on 1 test -e /mnt/kv/large
 
 # ---- podman ----
 
-after_mount="$services#Start after the mount"
 for i in 1 2; do
     step "podman has an image on $i" podman_prepare $i
-    step "podman starts after the mount on $i" types_block $i "$after_mount" 1
-    step "a volume on $i" types_block $i "$services#Bind a directory into a container" 1
+    step "podman starts after the mount on $i" types_example $i services/start-after-mount
+    step "a volume on $i" types_example $i containers/bind-directory-into
 done
 has_lines() { [ "$(on "$1" podman exec "$2" cat "$3" | xargs)" = "$4" ]; }
 step "both containers have written to it" has_lines 1 app /data/log "hello hello"
@@ -62,7 +57,7 @@ step "it has no .ctrl" on 1 podman exec app test ! -e /data/.ctrl -a ! -e /data/
 
 crash() { on "$1" systemctl kill --signal KILL --kill-whom main "$2"; }
 dead() { [[ $(on 2 podman exec app cat /data/log 2>&1) == *"not connected"* ]]; }
-step "a volume with its own mount" types_block 2 "$services#A bind that survives a crash of the mount" 1
+step "a volume with its own mount" types_example 2 containers/bind-survives-crash
 step "it has no .ctrl either" on 2 podman exec web sh -c 'echo one >/vol/data/log && test ! -e /vol/data/.ctrl'
 crash 2 rgkvfs@mnt-web-data
 crash 2 rgkvfs@mnt-kv
@@ -73,7 +68,6 @@ step "but the plain volume does not, as the manual says" dead
 
 # ---- Caddy ----
 
-caddy_after_mount=$(block "$after_mount" 1 | sed 's/^service=[a-z-]*/service=caddy/')
 serial() {
     on "$1" sh -c "openssl s_client -connect 127.0.0.1:443 -servername $2 </dev/null 2>/dev/null |
         openssl x509 -noout -serial"
@@ -82,8 +76,8 @@ same_certificate() { local one; one=$(serial 1 "$1") && [ "$one" = "$(serial 2 "
 site() { printf '%s {\n\ttls internal\n\trespond hello\n}\n' "$2" >>"$work/$1/root/etc/caddy/Caddyfile"; }
 for i in 1 2; do
     site $i one.test
-    step "Caddy starts after the mount on $i" on $i bash -ec "$caddy_after_mount"
-    step "and stores on it" types_block $i "$services#Certificates of Caddy on several hosts" 1
+    step "Caddy starts after the mount on $i" types_example $i services/start-after-mount s/=podman-restart/=caddy/
+    step "and stores on it" types_example $i recipes/certificates-caddy-several
 done
 step "both serve the same certificate" wait_until 30 same_certificate one.test
 for i in 1 2; do site $i two.test; done
@@ -104,7 +98,7 @@ step "and Caddy its certificates" wait_until 120 same_certificate one.test
 
 # ---- LUKS, as far as it goes without device-mapper ----
 
-luks=$(block "$setup#Encryption at rest" 1 | sed '/cryptsetup open/,$d')
+luks=$(example disks/encryption-rest | sed '/cryptsetup open/,$d')
 on 3 truncate -s 32M /dev/sdb
 step "the disk is formatted and declared" on 3 bash -ec "$luks" <<<passphrase
 on 3 sh -ec 'echo "/srv/rgkv /var/lib/private/rgkv none bind,nofail 0 0" >>/etc/fstab; systemctl daemon-reload'

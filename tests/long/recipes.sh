@@ -1,37 +1,28 @@
 #!/bin/bash
-# Types recipes of rgkv-setup(7) and rgkv-services(7) on three systems with systemd: from one machine to three, data
-# on another disk, and a volume that survives a crash of its mount; and the unit of rgkv-volumes(7). recipes-programs.sh
-# has those that need podman, Caddy or cryptsetup.
+# Runs recipes of the manual on three systems with systemd: from the quick start to a cluster, data on another disk, a
+# bind that survives a crash of its mount, and a volume at each boot. recipes-programs.sh has those that need podman,
+# Caddy or cryptsetup.
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "$0")/../lib/machines-lib.sh"
-setup=man/rgkv-setup.7.md services=man/rgkv-services.7.md
 
-short_recipes() {
-    awk '!fenced && /^## / { heading = $0; lines = 0 }
-        /^ *```/ { fenced = !fenced; shell = fenced && /```sh/; next }
-        shell && ++lines == 11 { print heading; long = 1 }
-        END { exit long }' "$source/$setup" "$source/$services" "$source"/man/rgkv-{containers,samba}.7.md
-}
-step "no recipe has more than ten lines of commands" short_recipes
 machines_start
 step "make install" install_build "$build"
 
-# ---- from one machine to three ----
+# ---- from the quick start to a cluster ----
 
-grow="$setup#From one machine to three" three="man/rgkv-groups.7.md#Set up a cluster by hand"
 step "a private store with files" on 1 sh -ec 'mkdir -p /mnt/kv && rgkvfs /mnt/kv && cd /mnt/kv
     mkdir d && echo hello >d/file && chown 7:8 d/file && ln d/file d/link && ln -s nowhere dangling && echo dot >.dot'
-step "it is unmounted" types_block 1 "$grow" 1
-configure() { types_block "$1" "$three" 1; }
-start_node() { types "$1" "$three" 'enable --now rgkvd'; }
-mount_it() { types_block "$1" "$three" 3; }
+step "it is unmounted" types_example 1 install/from-quick-start-1
+configure() { types_example "$1" setup/set-up-cluster-1; }
+start_node() { types_line "$1" setup/set-up-cluster-2 'enable --now rgkvd'; }
+mount_it() { types_example "$1" setup/set-up-cluster-3; }
 step "the nodes are configured" all configure
 step "the first node starts" start_node 1
 for i in 2 3; do copy_key $i && step "node $i starts" start_node $i; done
 step "all mount" all mount_it
-step "the group joins" types_block 1 "$three" 4
-step "the files are copied" types_block 1 "$grow" 2
+step "the group joins" types_example 1 setup/set-up-cluster-4
+step "the files are copied" types_example 1 install/from-quick-start-2
 has_files() { [ "$(on "$1" sh -c 'cd /mnt/kv && cat d/link .dot && stat -c %u:%g:%h d/file && readlink dangling' |
     xargs)" = "hello dot 7:8:2 nowhere" ]; }
 step "all machines have them, with owners and links" all has_files
@@ -48,7 +39,7 @@ for dir in /opt/absent /opt/present; do
 done
 on 3 sh -ec 'cp /root/good /etc/default/rgkvd && systemctl restart rgkvd'
 on 3 sh -ec 'echo "disk /srv tmpfs nofail 0 0" >>/etc/fstab && systemctl daemon-reload && mount /srv'
-step "the data moves" types_block 3 "$setup#Moving the data" 1
+step "the data moves" types_example 3 disks/moving-data
 on 1 sh -c 'echo on the other disk >/mnt/kv/after'
 step "the node writes there" wait_until 60 on 3 grep -rqF 'on the other disk' /srv/rgkv
 step "and is the same member" wait_until 60 follows "$member"
@@ -62,9 +53,8 @@ step "without the disk it does not start" refuses
 # ---- a bind that survives a crash of the mount ----
 
 # A mount namespace with the bind mount that podman would make stands in for the container.
-volume="$services#A bind that survives a crash of the mount"
-step "the volume is mounted" on 2 bash -ec "$(block "$volume" 1 | grep -v ^podman)"
-bind=$(typed "$volume" podman | grep -oP -- '-v \K[^ ]*')
+step "the volume is mounted" types_example 2 containers/bind-survives-crash /^podman/d
+bind=$(example_line containers/bind-survives-crash podman | grep -oP -- '-v \K[^ ]*')
 IFS=: read -r outer inner propagation <<<"$bind"
 on 2 systemd-run -q --unit container unshare --mount --propagation unchanged sh -ec \
     "mount --make-rslave / && mkdir $inner && mount --rbind --make-$propagation $outer $inner && exec sleep 1000"
@@ -79,10 +69,9 @@ step "another machine reads both lines" test "$(on 1 cat /mnt/kv/web/log | xargs
 
 # ---- a volume by its unit, and by fstab ----
 
-step "the unit mounts a volume" types_block 1 "man/rgkv-volumes.7.md#Mount a volume at each boot" 1
+step "the unit mounts a volume" types_example 1 volumes/mount-volume-each-1
 step "a program writes there" on 1 sh -c 'echo one >/srv/db/log'
-typed "man/rgkv-volumes.7.md#Mount a volume at each boot" '/srv/db rgkvfs' |
-    sed 's/volume=db/&,wait=0/' >>"$work/2/root/etc/fstab"
+example volumes/mount-volume-each-2 | sed 's/volume=db/&,wait=0/' >>"$work/2/root/etc/fstab"
 on 2 sh -ec 'mkdir -p /srv/db; systemctl daemon-reload'
 is_refused() { ! on 2 systemctl start srv-db.mount 2>/dev/null; }
 step "a second machine does not get it" is_refused
@@ -91,4 +80,14 @@ step "its journal names the owner" \
 step "the unit stops" on 1 sh -ec 'echo two >>/srv/db/log; systemctl stop rgkvfs@srv-db'
 step "the second machine then mounts it at once" on 2 systemctl start srv-db.mount
 step "and has all changes" test "$(on 2 cat /srv/db/log | xargs)" = "one two"
+
+# ---- the length of the recipes ----
+
+short_recipes() {
+    awk '!fenced && /^##+ / { heading = $0; lines = 0 }
+        /^ *```/ { fenced = !fenced; shell = fenced && /```sh/; next }
+        shell && !/^#!/ && ++lines == 11 { print heading; long = 1 }
+        END { exit long }' "$source"/man/rgkv-{setup,install,uninstall,disks,services,recipes,containers,samba}.7.md
+}
+step "no recipe has more than ten lines of commands" short_recipes
 echo "recipes: all done"

@@ -51,22 +51,22 @@ load=$!
 
 # ---- the recipe ----
 
-page='man/rgkv-upgrade.7.md#Upgrading by hand'
-behind=$(typed "$page" 'behind=0')
+behind=$(example upgrade/upgrading-by-hand-2)
 caught_up() { [ -z "$(on "$1" sh -c "$behind" 2>&1)" ]; }
 runs() { [[ $(on "$1" grep "^10.0.0.$1:" /mnt/kv/.ctrl/nodes) == *" version=$2 "* ]]; }
 restart() {
-    types "$1" "$page" 'systemctl restart rgkvd' && wait_until 30 runs "$1" "$2" && wait_until 30 caught_up "$1"
+    types_line "$1" upgrade/upgrading-by-hand-1 'systemctl restart rgkvd' &&
+        wait_until 30 runs "$1" "$2" && wait_until 30 caught_up "$1"
 }
 new=$(on 1 "$packages/../rgkvd" --version)
 new=${new##* }
 by_make() {
     mkdir -p "$work/$1/root/.build" && ln -sfn "$packages/.." "$work/$1/root/.build/quickstart"
-    types "$1" "$page" 'make -C .build/quickstart install' >/dev/null 2>&1
+    types_line "$1" upgrade/upgrading-by-hand-1 'make -C .build/quickstart install' >/dev/null 2>&1
 }
 by_package() { # It also runs the clean-up command that the package prints.
     cp "$packages"/*.deb "$work/$1/root/"
-    on "$1" sh -ec "$(typed "$page" 'dpkg -i' | sed 's/.*# or: //')" </dev/null >"$work/$1/dpkg" 2>&1 ||
+    types_line "$1" upgrade/upgrading-by-hand-1 'dpkg -i' 's/.*# or: //' </dev/null >"$work/$1/dpkg" 2>&1 ||
         { cat "$work/$1/dpkg"; return 1; }
     on "$1" sh -ec "$(grep '^  xargs rm ' "$work/$1/dpkg")"
 }
@@ -92,16 +92,16 @@ no_append_was_missed() {
 }
 step "no append failed or was lost" no_append_was_missed
 upgrade_mount() {
-    types "$1" "$page" 'rgkvfs upgrade' && on "$1" grep -q " $new" /mnt/kv/.ctrl/version &&
+    types_example "$1" upgrade/upgrading-by-hand-3 && on "$1" grep -q " $new" /mnt/kv/.ctrl/version &&
         on "$1" grep -q hello /mnt/kv/greeting
 }
 step "the mounts are upgraded in place" all upgrade_mount
 mount_again() {
-    types "$1" "$page" 'systemctl restart rgkvfs@mnt-kv' && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]
+    types_example "$1" upgrade/upgrading-by-hand-4 && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]
 }
 step "and can be mounted again" all mount_again
 
-# ---- rgkv-upgrade(7), "Give a cluster a secret" ----
+# ---- rgkv-security(7), "Give a cluster a secret" ----
 
 options() { # I SED-COMMAND: edits the node's options, and restarts the node
     sed -i "$2" "$work/$1/root/etc/default/rgkvd" && restart "$1" "$new"

@@ -8,7 +8,7 @@ build=$(realpath "${top_builddir:-.build/dev}")
 [ -e /dev/loop-control ] && command -v mkfs.ext4 >/dev/null || skip "no loop devices, or no mkfs.ext4"
 machines_start 3
 step "make install" install_build "$build"
-page=man/rgkv-setup.7.md data=/var/lib/private/rgkv
+data=/var/lib/private/rgkv
 
 sh_on() { on "$1" sh -ec "$2"; }
 says() {
@@ -88,7 +88,7 @@ step "and writes there" stores_in 2 "/srv/my data"
 
 # ---- the recipe ----
 
-recipe() { block "$page#Moving the data" 1 | sed "1s|/srv/rgkv|'$1'|"; }
+recipe() { example disks/moving-data | sed "1s|/srv/rgkv|'$1'|"; }
 moves() { on "$1" bash -ec "$(recipe "$2")"; }
 # interrupted I DIR TEXT [COMMAND]: runs rgkvd-move-data up to its first line with TEXT. There the script runs COMMAND,
 # which must succeed, and exits.
@@ -168,7 +168,7 @@ step "by the order of the units" unmounts_last
 node=$(identity 2)
 sh_on 2 "systemctl stop rgkvd; umount $data /srv; systemctl start rgkvd"
 step "the node waits" waits_for 2 /srv
-step "the manual goes on without the disk" types_block 2 "$page#The disk is missing" 1
+step "the manual goes on without the disk" types_example 2 disks/disk-missing
 step "as a new node" runs_anew 2 "$node"
 
 [ -n "${RGKVFS_FULL:-}" ] || exit 0

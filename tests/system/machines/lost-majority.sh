@@ -1,5 +1,5 @@
 #!/bin/bash
-# Recovery after a lost majority (P34), from a survivor that lags, as in rgkv-recovery(7). Nodes 1 to 3 have the
+# Recovery after a lost majority (P34), from a survivor that lags, as in rgkv-quorum(7). Nodes 1 to 3 have the
 # controller and group 101, and nodes 4 to 6 have group 102. First group 102 loses its majority, and then the others do.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 240

@@ -23,9 +23,8 @@ step "a cluster" runs sh -ec 'systemctl daemon-reload; systemctl start /var/lib/
     rgkvfs init /mnt/kv; rgkvfs plugin enable; systemctl stop rgkvfs@mnt-kv rgkvd'
 for file in "${mine[@]}" /etc/systemd/system/web.service.d/rgkvfs.conf; do install -Dm 600 /dev/null "$root$file"; done
 docker_drop_ins=/etc/systemd/system/docker.service.d
-make_docker_wait() {
-    on 1 sh -ec "$(block 'man/rgkv-services.7.md#Start after the mount' 1 | sed 's/=podman-restart/=docker/; $d')"
-}
+# The last line would enable Docker, which the machine lacks.
+make_docker_wait() { types_example 1 services/start-after-mount "s/=podman-restart/=docker/; \$d"; }
 step "Docker is made to wait for the mount" make_docker_wait
 step "the plug-in's drop-in is intact" grep -q '^# Written by rgkvfs' "$root$docker_drop_ins/rgkvfs.conf"
 echo "# mine" >>"$root/etc/default/rgkvfs"

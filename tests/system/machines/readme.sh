@@ -1,5 +1,5 @@
 #!/bin/bash
-# Pastes each block of the README on one machine, in the README's order from the quick start on. The machines `second`
+# Pastes each block of the README on one machine, in the README's order. The machines `second`
 # and `third` are new. Only `sh tests/run.sh` is left out, and the builds are finished beforehand.
 #
 # The block for Docker needs RGKVFS_FULL=1, which downloads Debian's docker.io. Docker is installed after rgkvfs, so the
@@ -21,7 +21,13 @@ prints() { [ "$(on "${@:2}")" = "$1" ] || { on "${@:2}" && return 1; }; } # TEXT
 
 after_try_it() { step "the quick start reads its file" said "read back: hello from kv1"; }
 
-after_intro() {
+after_kill_a_node() {
+    step "the file is whole" grep -qx "no line is lost or doubled" "$work/said"
+    step "the status names that node" grep -qE "^degraded: 127.0.0.1:7501 has been silent for [0-9]+ s$" "$work/said"
+    step "the playground is gone" on 1 test ! -e /mnt/playground/.ctrl -a ! -e /root/.rgkvfs-playground
+}
+
+after_a_key_is_a_file() {
     step "Get returns what Put has written" test "$(<"$work/said")" = hello
     step "Append has added its line" prints line 1 cat /mnt/kv/log
 }
@@ -29,7 +35,6 @@ after_intro() {
 after_three_real_machines() {
     step "the cluster has three voters" gets_three_voters
     step "each machine reads the files of the quick start" all reads_greeting
-    on 1 cat /mnt/kv/.ctrl/config >"$work/config"
 }
 
 after_containers_and_virtual_machines() {
@@ -37,17 +42,6 @@ after_containers_and_virtual_machines() {
     step "the volume is in the cluster" on 3 test -s /mnt/kv/db/PG_VERSION
     step "the container starts again" runs docker start db
     step "and its database serves" has_new_table
-}
-
-after_the_controllers_files() {
-    step "the shards arrive" grep -qx ok "$work/said"
-    step "the file is whole" grep -qx whole "$work/said"
-    step "the status says degraded" grep -q "^degraded: " "$work/said"
-    step "and names the dead node" said 127.0.0.1:7507
-    step "the playground is gone" on 1 test ! -e /mnt/playground/.ctrl -a ! -e /root/.rgkvfs-playground
-    step "the installed cluster has its groups and shards" prints "$(<"$work/config")" 1 cat /mnt/kv/.ctrl/config
-    step "it is healthy" runs rgkvfs check
-    step "and has no file of the playground" on 1 test ! -e /mnt/kv/count
 }
 
 # ---- the reader's machines ----
@@ -68,7 +62,6 @@ cp "$build"/rgkv{d,fs} "$built"
 # ---- the blocks ----
 
 step "the README has blocks" readme_split "$source/README.md" "$work/blocks"
-mv "$work"/blocks/{01-intro,02x-intro} # It needs the mount of the quick start, which is the second block.
 for file in $(LC_ALL=C && printf '%s\n' "$work"/blocks/*); do
     name=${file##*-}
     if grep -qw docker "$file"; then
@@ -78,3 +71,12 @@ for file in $(LC_ALL=C && printf '%s\n' "$work"/blocks/*); do
     step "the block $name is pasted" paste_block "$file"
     "after_$name"
 done
+
+# ---- the playground beside an installed cluster ----
+
+config=$(on 1 cat /mnt/kv/.ctrl/config)
+step "the block kill_a_node is pasted again" paste_block "$work"/blocks/*-kill_a_node
+after_kill_a_node
+step "the installed cluster has its groups and shards" prints "$config" 1 cat /mnt/kv/.ctrl/config
+step "it is healthy" runs rgkvfs check
+step "and has no file of the playground" on 1 test ! -e /mnt/kv/lines

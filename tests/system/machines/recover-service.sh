@@ -1,6 +1,6 @@
 #!/bin/bash
-# "The only node does not start" of rgkv-recovery(7), on a system with systemd, which keeps restarting the node.
-# Then the machine is prepared for a new cluster, as in "Restoring a backup".
+# "The only node does not start" of rgkv-quorum(7), on a system with systemd, which keeps restarting the node.
+# Then the machine is prepared for a new cluster, as in "Restore into a new cluster" of rgkv-restore(7).
 # shellcheck disable=SC2016 # the machine's shell expands it
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
@@ -34,7 +34,7 @@ step "without --yes the command of status only reports" says 1 "its log is DAMAG
 step "the remedy works" says 0 "The service rgkvd was started" "${command[@]}" --yes
 step "the changes before the damage are served" wait_until 60 has_notes first
 
-step "the lost cluster is set aside" types_block 1 "man/rgkv-recovery.7.md#Restoring a backup" 1
+step "the lost cluster is set aside" types_example 1 restore/restore-into-new-1
 step "a new cluster begins on the same machine" on 1 rgkvfs init /mnt/kv
 step "it is empty" on 1 test ! -e /mnt/kv/notes
 step "the old data is still there" on 1 test -e /var/lib/rgkv/former-cluster/manifest

@@ -12,7 +12,7 @@ step "another mount owns the volume" hold_volume
 failed_units() { on 1 systemctl list-units --failed --plain --no-legend --full | cut -d ' ' -f 1; }
 failed_before=$(failed_units)
 none_has_failed() { ! failed_units | grep -vxF -- "$failed_before"; }
-recipe=$(block "man/rgkv-volumes.7.md#A standby" 1)
+recipe=$(example failover/standby)
 
 # ---- the recipe, and the drop-ins of 0.16.0 ----
 

@@ -32,7 +32,7 @@ sockets=({db,old,'tied\x2dup'}.socket)
 on 1 systemctl -q enable --now "${sockets[@]}" stopped.socket
 on 1 systemctl start spool.path
 
-step "the recipe" runs "$(block "man/rgkv-volumes.7.md#A standby" 1)"
+step "the recipe" runs "$(example failover/standby)"
 step "the socket of a waiting service waits, too" eventually stands_by db db.socket
 step "and is down" all_are inactive db.socket
 

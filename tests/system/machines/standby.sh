@@ -6,7 +6,7 @@ set -euo pipefail
 . "$(dirname "$0")/../../lib/install-lib.sh"
 distros_start debian12 debian12
 step "kv1 has a clone" add_clone
-samba="man/rgkv-samba.7.md#A share that survives its server" setup=(--cluster /mnt/kv kv2)
+setup=(--cluster /mnt/kv kv2)
 
 sh_on() { on "$1" timeout 60 bash -ec "${@:2}"; }
 state() { on "$1" systemctl is-active "${@:2}" | paste -sd' '; }
@@ -37,9 +37,10 @@ add_samba() {
     unit "$1" nmbd.service '[Service]' ExecStart=true
 }
 types_recipes() {
-    add_services "$1" && add_samba "$1" && block "$samba" 1 >"$work/$1/root/etc/systemd/system/smbd.service" &&
-        sh_on "$1" "$(block "man/rgkv-volumes.7.md#A standby" 1)" &&
-        sh_on "$1" "$(block "$samba" 2)" && sh_on "$1" 'systemctl -q enable --now --no-block web later'
+    add_services "$1" && add_samba "$1" &&
+        example samba/share-survives-server-1 >"$work/$1/root/etc/systemd/system/smbd.service" &&
+        sh_on "$1" "$(example failover/standby)" && sh_on "$1" "$(example samba/share-survives-server-2)" &&
+        sh_on "$1" 'systemctl -q enable --now --no-block web later'
 }
 has_address() { [ -n "$(ip -n "m$1" address show to 10.0.0.9)" ]; }
 runs_db() {

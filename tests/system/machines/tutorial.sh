@@ -47,6 +47,7 @@ type_command() {
 
 command='' n_typed=0
 page=$source/man/rgkv-tutorial.7.md
+typed_examples=()
 while IFS= read -r -u 3 line; do
     if [ -n "$command" ] && [[ $line == '```' || $line == kv?"# "* ]]; then
         step "kv$machine# $command" type_command
@@ -54,9 +55,11 @@ while IFS= read -r -u 3 line; do
     fi
     case $line in
     kv?"# "*) machine=${line:2:1} command=${line:5} && : >"$work/shown" ;;
+    "<!-- example: "*) read -r _ _ name _ <<<"$line" && typed_examples+=("$name") ;;
     "Cut the power of kv1."*) step "kv1 loses power" halt 1 ;;
     "Switch kv1 on again."*) step "kv1 boots" power_on 1 ;;
     *) [ -z "$command" ] || printf '%s\n' "$line" >>"$work/shown" ;;
     esac
 done 3<"$page"
 step "all $n_typed commands were typed" test "$n_typed" -gt 0 -a "$n_typed" = "$(grep -c '^ *kv[0-9]* *[#$]' "$page")"
+step "the page has all examples of the tutorial" test "${typed_examples[*]}" = "$(examples tutorial | xargs)"

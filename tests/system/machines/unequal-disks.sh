@@ -41,9 +41,8 @@ step "shows it" said "^Warning: $warning"
 
 # ---- SSDs and hard disks ----
 
-recipe="man/rgkv-groups.7.md#SSDs and hard disks"
 start_second_node() {
-    add_disk "$1" 32g /srv/hdd && on "$1" bash -ec "$(block "$recipe" 2 | sed "s/listen 10.0.0.1/listen 10.0.0.$1/")"
+    add_disk "$1" 32g /srv/hdd && types_example "$1" groups/ssds-hard-disks-2 "s/listen 10.0.0.1/listen 10.0.0.$1/"
 }
 # is_on PORT VOLUME: three nodes with that port hold the volume.
 is_on() { runs 1 rgkvfs volume ls "$2" && said "holds it, on( 10\.0\.0\.[1-3]:$1){3}$"; }
@@ -51,9 +50,9 @@ are_placed() { is_on 7400 db && is_on 7401 films; }
 # holds_text DIRECTORY TEXT
 holds_text() { on 1 grep -rqF "$2" "$1"; }
 
-step "growth is turned off" types_block 1 "$recipe" 1
+step "growth is turned off" types_example 1 groups/ssds-hard-disks-1
 step "each machine starts a second node" all start_second_node
-step "the volumes are made and moved" types_block 1 "$recipe" 3
+step "the volumes are made and moved" types_example 1 groups/ssds-hard-disks-3
 step "each is in its group" are_placed
 step "both get files" runs 1 sh -ec 'echo a-row >/mnt/kv/db/file; echo a-frame >/mnt/kv/films/file'
 step "the database is on the SSD" wait_until 30 holds_text /var/lib/rgkv/ a-row

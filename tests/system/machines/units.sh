@@ -200,7 +200,7 @@ tunnels_start() {
         unit "$1" "${name/@*/@}.service" {After,Wants}=network-online.target '[Service]' Type=oneshot \
             RemainAfterExit=yes ExecStart=true "ExecStop=sh /tunnel-down $name"
     done
-    types_block "$1" man/rgkv-services.7.md#Tunnels 1 && on "$1" systemctl start "${tunnels[@]}"
+    types_example "$1" services/tunnels && on "$1" systemctl start "${tunnels[@]}"
 }
 is_off() { ! kill -0 "${pid[$1]}"; }
 tunnels_ended_last() { (cd "$work/$1/root" && ls "${tunnels[@]/#/ended-}" >/dev/null && ! grep . outlived); }
