@@ -5,7 +5,6 @@
 #     step "nothing is lost" has_all_rows       # and commits one more
 . "$(dirname "${BASH_SOURCE[0]}")/machines-lib.sh"
 for program in busybox psql; do command -v $program >/dev/null || skip "there is no $program"; done
-containers=man/rgkv-containers.7.md
 
 # ---- images ----
 
@@ -77,7 +76,7 @@ set_up_cluster() {
     for i in 1 2 3; do echo 'RGKVD_OPTIONS="--memory-bytes 64M"' >"$work/$i/root/etc/default/rgkvd"; done
     token=$(on 1 rgkvfs init /mnt/kv | grep -o 'rgkv1-[^ ]*') || return 1
     for i in 2 3; do on $i rgkvfs connect "$token" /mnt/kv | grep "plugin enable" >/dev/null || return 1; done
-    for i in 1 2 3; do on $i rgkvfs plugin enable >/dev/null 2>&1 || return 1; done
+    for i in 1 2 3; do types_line $i kubernetes/intro "plugin enable" >/dev/null 2>&1 || return 1; done
 }
 
 # All machines boot with their container engines, but nodes 2 and 3 stay down until cluster_returns.

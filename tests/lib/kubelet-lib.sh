@@ -124,15 +124,6 @@ has_event() { kubectl get events --field-selector "involvedObject.name=$1" | gre
 pods_of() { kubectl get pods -l "app=$1" -o name; }
 has_no_binds() { ! on "$1" grep /var/lib/kubelet/pods/.*fuse.rgkvfs /proc/1/mountinfo; }
 
-# ---- the manual ----
-
-# recipe TEXT: prints the first code block of the manual that has the text.
-recipe() {
-    awk -v text="$1" '/^ *```/ { if (found = index(block, text)) exit; fenced = !fenced; block = ""; next }
-        fenced { block = block $0 "\n" }
-        END { printf "%s", block; exit !found }' "$source"/man/*.md || { echo "no recipe has $1" >&2; return 1; }
-}
-
 # ---- CSI ----
 
 csi_sidecars=/run/rgkvfs-csi/csi.sock

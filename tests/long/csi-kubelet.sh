@@ -148,10 +148,23 @@ step "in its first container" test "$(container_of one)" = "$container"
 remove pod/one
 step "the mount ends with its last pod" wait_until 60 is_released 1 pvc-own
 
+# ---- a deleted claim ----
+
+step "a claim gets a volume" csi_claim lost ReadWriteOnce
+step "with a file" on 3 sh -c 'echo kept >/mnt/kv/pvc-lost/file'
+remove pvc/lost pv/pvc-lost
+step "the volume is deleted with its claim" csi_control DeleteVolume '{"volume_id": "pvc-lost"}'
+step "and is gone" on 3 test ! -e /mnt/kv/pvc-lost
+step "the manual restores it" types_example 3 kubernetes/restore-deleted-claim s/pvc-UID/pvc-lost/
+example kubernetes/database-2 | kubectl apply -f - >/dev/null
+step "a pod gets the manual's claim" starts restored data 1
+step "with the file" inside 1 restored 'grep -qx kept /data/file'
+remove pod/restored
+
 # ---- a claim for an existing volume ----
 
 step "a volume is made" on 3 rgkvfs volume create db size=20G
-step "the manual gives it a claim" on 3 bash -ec "$(recipe 'volumeHandle: $name' | grep -v '^kubectl delete')"
+step "the manual gives it a claim" types_example 3 rgkvfs-csi/claim-existing-volume
 deployment db db postgres:17 "mountPath: /var/lib/postgresql/data" "nodeName: kv2"
 step "a database serves from it" has_new_table
 step "through CSI" on 2 grep -q 'kubernetes.io~csi/db/mount' /proc/1/mountinfo

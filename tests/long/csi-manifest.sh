@@ -68,19 +68,50 @@ kubectl annotate storageclass local-path storageclass.kubernetes.io/is-default-c
 step "and stays so beside an older default, which is marked later" claim_gets rgkvfs
 step "the options can be undone" apply
 step "the older default then serves" wait_until 20 claim_gets local-path
-step "the manual's command unmarks it" types 3 "man/rgkv-kubernetes.7.md#The default class" "kubectl annotate"
+on 3 mkdir -p /var/lib/rancher/k3s/server/manifests # A k3s server has this directory.
+step "the manual's commands unmark it" types_example 3 kubernetes/default-class
 step "the class is not the default one again" wait_until 20 claim_gets ""
 right no list volumesnapshotclasses.snapshot.storage.k8s.io -A
 
-# ---- the manual's objects; csi-controller.sh restores the volume itself ----
+# ---- the manual's objects; csi-kubelet.sh restores the volume itself ----
 
-page=man/rgkv-kubernetes.7.md
-accepts() { block "$page#A database" "$1" | kubectl apply --validate=strict -f -; }
-step "a restored volume gets its PersistentVolume" on 3 bash -ec \
-    "$(block "$page#Restore a deleted claim" 1 | sed '/^rgkvfs /d; s/pvc-UID/pvc-1/')"
-step "the claim is accepted" accepts 2
+cp "$program" "$work/3/root/usr/local/sbin"
+kubectl delete storageclass rgkvfs >/dev/null
+step "the manual's command applies the manifest" types_line 3 kubernetes/intro "plugin manifest"
+step "which adds the class" prints rgkvfs get storageclass rgkvfs -o 'jsonpath={.provisioner}'
+
+accepts() { example "$1" | kubectl apply --validate=strict -f -; }
+step "a restored volume gets its PersistentVolume" \
+    types_example 3 kubernetes/restore-deleted-claim '/^rgkvfs /d; s/pvc-UID/pvc-1/'
+step "the claim is accepted" accepts kubernetes/database-2
 step "and gets that volume" wait_until 60 prints "Bound pvc-1" get pvc data -o 'jsonpath={..phase} {.spec.volumeName}'
-step "the StatefulSet is accepted" accepts 1
+
+# This part comes before the StatefulSet, whose pending claim could take the new PersistentVolume.
+kubectl create -f - >/dev/null <<'END'
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: foreign}, spec: {capacity: {storage: 1Gi},
+ accessModes: [ReadWriteOnce], flexVolume: {driver: other/volume}}}
+---
+{apiVersion: v1, kind: PersistentVolume, metadata: {name: db}, spec: {capacity: {storage: 20Gi},
+ accessModes: [ReadWriteOnce], flexVolume: {driver: rgkvfs/volume}}}
+---
+{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: db}, spec: {volumeName: db, storageClassName: "",
+ accessModes: [ReadWriteOnce], resources: {requests: {storage: 20Gi}}}}
+END
+db_is_bound() { prints "Bound db" get pvc db -o 'jsonpath={.status.phase} {.spec.volumeName}'; }
+lists_flexvolumes() {
+    local names
+    names=$(types_example 3 releases/from-flexvolume-csi-1) && [ "$names" = "$1" ]
+}
+step "an old claim has a FlexVolume" wait_until 60 db_is_bound
+step "the release notes list only that volume" lists_flexvolumes db
+step "and replace it" types_example 3 releases/from-flexvolume-csi-3
+step "the new claim is bound" wait_until 60 db_is_bound
+step "to a volume of the CSI driver" prints "rgkvfs db" get pv db \
+    -o 'jsonpath={.spec.csi.driver} {.spec.csi.volumeHandle}'
+step "the list is empty now" lists_flexvolumes ""
+
+step "the StatefulSet is accepted" accepts kubernetes/database-1
 step "its claim waits for the driver" wait_until 60 prints rgkvfs get pvc data-db-0 \
     -o 'jsonpath={.metadata.annotations.volume\.kubernetes\.io/storage-provisioner}'
 echo "csi-manifest: all done"

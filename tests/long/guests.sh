@@ -9,15 +9,12 @@ parts=${*:-discard migration node_death outage absence upgrade limit full_disk p
     snapshot default_policy writeback}
 top_builddir=$(realpath "${top_builddir:-.build/dev}")
 . "$(dirname "$0")/../lib/libvirt-lib.sh"
-page=man/rgkv-vms.7.md disk=/mnt/kv/web/disk
+disk=/mnt/kv/web/disk
 host=1 # The guest runs here before and after each part.
 
 next_host() { echo $((host % 3 + 1)); }
-# types_changed SECTION N SED_SCRIPT: types a code block on the guest's host, with other names.
-types_changed() {
-    local commands
-    commands=$(block "$page#$1" "$2") && on "$host" bash -ec "$(sed "$3" <<<"$commands")" >/dev/null
-}
+# follows EXAMPLE [SED_SCRIPT]: runs an example of the manual on the guest's host.
+follows() { types_example "$host" "$@" >/dev/null; }
 # refused PATTERN COMMAND…
 refused() {
     local said
@@ -56,7 +53,7 @@ shut_down_and_check() {
 
 # ---- a guest that keeps running ----
 
-migrates_to() { types_changed libvirt 2 "s/kv2/kv$1/" && host=$1 && writes; }
+migrates_to() { follows vms/libvirt-2 "s/kv2/kv$1/" && host=$1 && writes; }
 
 part_migration() {
     local first=$host second target
@@ -141,7 +138,7 @@ part_limit() {
     step "the guest pauses at the limit" pauses
     step "it is resumed too early" virsh_on "$host" resume web
     step "and pauses again" pauses
-    step "the limit is raised" types_changed Failures 1 ""
+    step "the limit is raised" follows vms/failures
     step "the guest goes on" writes
     step "its file is whole" in_guest "$host" "bulk_is_whole 12"
 }
@@ -162,7 +159,7 @@ part_full_disk() {
     rm "$work"/disk-?/filler.*
     step "the disks have room again" wait_until 60 slowly on "$host" dd if=/dev/zero of=/mnt/kv/probe bs=1M count=1
     step "the cluster is sound" all_sound
-    step "the guest is resumed" types "$host" "$page#Failures" "virsh resume"
+    step "the guest is resumed" types_line "$host" vms/failures "virsh resume"
     step "and goes on" writes
     step "its file is whole" in_guest "$host" "bulk_is_whole 32"
 }
@@ -229,10 +226,10 @@ part_cut_off() {
 part_snapshot() {
     step "the guest begins a large file" in_guest "$host" "bulk 12"
     reported | sed 's/^/synced /' >"$work/before-snapshot"
-    step "a snapshot is taken" types_changed Snapshots 1 ""
+    step "a snapshot is taken" follows vms/snapshots-1
     step "the guest makes a later file" in_guest "$host" "touch /later && sync"
     step "it has seen no error" saw_no_error
-    step "it is rolled back" types_changed Snapshots 2 ""
+    step "it is rolled back" follows vms/snapshots-2
     forget_reports
     cp "$work/before-snapshot" "$work/console-0"
     step "the snapshot boots" writes
@@ -261,7 +258,7 @@ undefine() { virsh_on "$1" undefine web; }
 hosts_start "$top_builddir"
 for format in ${FORMATS:-raw qcow2}; do
     host=1
-    step "a guest with a $format image is created" types_changed libvirt 1 "s/format=raw/format=$format/"
+    step "a guest with a $format image is created" follows vms/libvirt-1 "s/format=raw/format=$format/"
     step "it boots" writes
     step "QEMU runs without privileges" on 1 pgrep -u libvirt-qemu qemu-system
     for part in $parts; do

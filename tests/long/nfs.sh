@@ -5,7 +5,7 @@
 #
 #     tests/long/nfs.sh [--kernel SERIES] [--env KINDS=shared|volume] [--env VERSIONS=3|4.2] [--env PARTS="data writes"]
 #
-# The script runs itself under tests/vm.sh.
+# The script runs itself under tests/vm.sh, whose guest has no systemd. nfs-units.sh tests the units of that page.
 if [ -z "${RGKVFS_GUEST:-}" ]; then
     sh "$(dirname "$0")/../packages.sh" --nfs || { echo "SKIP: the NFS server cannot be installed" && exit 77; }
     exec "$(dirname "$0")/../vm.sh" --real-time "$@" tests/long/nfs.sh
@@ -14,8 +14,12 @@ fi
 limit 600
 one_group
 chmod 755 "$work"
-from_page() { grep -oP "$1" "$top_srcdir/man/rgkv-nfs.7.md" || die "the page lacks $1"; }
-export_options=$(from_page '/24\(\K[^)]*') mount_options=$(from_page 'allow_other[^`]*')
+example nfs/export-volume-1 | sed "s|^/srv/db 10.0.0.0/24|$work/export 127.0.0.1|; s|)|,no_root_squash)|" \
+    >"$work/exports"
+mount --bind "$work/exports" /etc/exports || die "/etc/exports cannot be replaced"
+export_options=$(example nfs/export-volume-1 | grep -oP '\(\K[^)]*') &&
+    mount_options=$(example_line nfs/export-volume-2 options= | grep -oP '^options=\K.*') &&
+    no_leases=$(grep -o 'fs\.leases[^`]*' "$top_srcdir/man/rgkv-nfs.7.md") || die "the page lacks a setting"
 client=$work/client saved=$work/saved
 handles() { python3 -S "$top_srcdir/tests/lib/handles.py" "$@"; }
 before_cleanup() { umount -cifl "$client" 2>/dev/null; }
@@ -24,7 +28,7 @@ mkdir -p "$client" /var/lib/nfs/v4recovery /run/rpcbind && touch /var/lib/nfs/{e
 modprobe -a nfsd nfsv3 nfsv4 && mount -t nfsd nfsd /proc/fs/nfsd && rpcbind || die "no NFS in this kernel"
 
 server_start() {
-    exportfs -i -o "$export_options,no_root_squash" "127.0.0.1:$work/export" || die "exportfs"
+    exportfs -a || die "exportfs"
     rpc.mountd --foreground &
     node_pid[mountd]=$!
     disown
@@ -128,7 +132,7 @@ for kind in ${KINDS:-shared volume}; do
         name=$kind-$version
         if [ "$kind" = shared ]; then
             options=prefix=$name,$mount_options changer=$m/$name
-            must sysctl -q "$(from_page 'fs\.leases[^`]*')"
+            must sysctl -q "$no_leases"
         else
             options=volume=$name,$mount_options changer=$work/export
             must sysctl -q fs.leases-enable=1

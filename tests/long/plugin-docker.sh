@@ -1,7 +1,7 @@
 #!/bin/bash
 # Types the recipes of rgkv-containers(7) for Docker and Swarm against Debian's docker.io, on three systems with
-# systemd. PostgreSQL must keep each commit through a dead mount, an outage, a dead machine, a shutdown and a
-# power cut.
+# systemd. PostgreSQL must keep each commit through a dead mount, an outage, a planned move, a dead machine, a
+# shutdown and a power cut.
 set -euo pipefail
 . "$(dirname "$0")/../lib/engines-lib.sh"
 engines_start
@@ -22,13 +22,12 @@ says() {
     local output
     ! output=$("${@:2}" 2>&1) && [[ $output == *"$1"* ]] || { echo "$output"; return 1; }
 }
-two_commands=$(block "$containers#" 1 | sed 's/^docker run/& --detach --name db --restart always/')
-step "the two commands start the database" on 1 bash -ec "$two_commands"
+step "the two commands start the database" types_example 1 containers/intro
 step "it serves" has_new_table
 step "from a top-level directory with the limit" on 3 \
     grep -q "^db owner=kv1 .* limit=21474836480 " /mnt/kv/.ctrl/volumes
 step "another machine lists the volume" on 3 sh -c 'docker volume ls | grep "^rgkvfs  *db$"'
-step "its container fails with the owner's host" says "owned by a mount on kv1" on 3 bash -ec "$two_commands"
+step "its container fails with the owner's host" says "owned by a mount on kv1" types_example 3 containers/intro
 step "it cannot remove the volume" says kv1 on 3 docker volume rm db
 step "prune leaves it alone" on 3 sh -ec 'docker volume prune --force >/dev/null; docker volume inspect db >/dev/null'
 
@@ -79,8 +78,20 @@ step "it has made no local one" on 1 test ! -e /var/lib/docker/volumes/db
 for i in 2 3; do on $i systemctl start rgkvd; done
 step "the container starts after the outage" wait_until 120 on 1 docker start db
 step "with all rows" has_all_rows
-on 1 docker rm --force db >/dev/null
+
+# ---- a planned move ----
+
+# Machine 3 plays the manual's kv2, because Swarm's part needs a machine 2 that has never used a volume.
+moves_in() { types_example 3 containers/move-container-another-2 | grep -E '^db\s+kv3\s' >/dev/null; }
+on 3 docker container prune --force >/dev/null # The refused start may have left its container.
+step "the container is stopped and removed" types_example 1 containers/move-container-another-1
 step "the volume is released" wait_until 60 is_released 1 db
+step "the container starts on another machine, which the list names as the owner" moves_in
+step "it serves" wait_until 300 sql 3 "select 1"
+step "with all rows" test "$(sql 3 "select count(*) from t")" = $n_rows
+step "the volume has kept its limit" on 2 grep -q "^db owner=kv3 .* limit=21474836480 " /mnt/kv/.ctrl/volumes
+on 3 docker rm --force db >/dev/null
+step "a forced removal releases the volume, too" wait_until 60 is_released 3 db
 
 # ---- Compose and Swarm ----
 
@@ -94,7 +105,7 @@ swarm_start() {
 step "a swarm" swarm_start
 step "it knows that the standby has the driver" wait_until 60 on 3 sh -c \
     'docker node inspect -f {{.Description.Engine.Plugins}} kv2 | grep "Volume rgkvfs"'
-block "$containers#Compose and Swarm" 1 >"$work/3/root/compose.yaml"
+example containers/compose-swarm >"$work/3/root/compose.yaml"
 step "the stack is deployed" on 3 docker stack deploy -c compose.yaml shop
 step "it serves" has_new_table
 step "from the volume shop_db with the limit" on 3 \

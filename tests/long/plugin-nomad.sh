@@ -55,7 +55,7 @@ for i in 1 2; do step "client $i has found Docker" wait_until 120 has_driver $i;
 
 # ---- the job ----
 
-printf 'job "shop" {\n%s\n}\n' "$(block "$containers#Nomad" 1)" >"$work/3/root/shop.hcl"
+{ echo 'job "shop" {'; example containers/nomad; echo '}'; } >"$work/3/root/shop.hcl"
 step "the job is accepted" on 3 nomad job run -detach shop.hcl
 step "the database serves" has_new_table
 step "from a top-level directory with the limit" on 3 \

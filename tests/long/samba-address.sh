@@ -1,14 +1,12 @@
 #!/bin/bash
-# Types the Samba recipe of rgkv-samba(7) on three systems with systemd. A fourth is the client, which must find its
-# files and its password under the same address after each fault of the volume's owner.
+# Runs the recipes of rgkv-samba(7) for one server and for fail-over, on three systems with systemd. A fourth is the
+# client, which must find its files and its password under the same address after each fault of the volume's owner.
 #
 #     tests/long/samba-address.sh [power_cut | cut_off | dead_mount | dead_samba | evicted | restart | all_reboot]…
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 sh "$(dirname "$0")/../packages.sh" --samba || { echo "SKIP: Samba cannot be installed" && exit 77; }
 . "$(dirname "$0")/../lib/machines-lib.sh"
-recipe="man/rgkv-samba.7.md#A share that survives its server"
-three="man/rgkv-groups.7.md#Set up a cluster by hand"
 address=10.0.0.9 laptop=4
 [ $# != 0 ] || set -- power_cut cut_off dead_mount dead_samba evicted restart all_reboot
 
@@ -16,12 +14,13 @@ machines_start 4
 n_machines=3
 step "make install" install_build "$build"
 start_node() {
-    types_block "$1" "$three" 1 && { [ "$1" = 1 ] || copy_key "$1"; } && types "$1" "$three" 'enable --now rgkvd'
+    types_example "$1" setup/set-up-cluster-1 && { [ "$1" = 1 ] || copy_key "$1"; } &&
+        types_line "$1" setup/set-up-cluster-2 'enable --now rgkvd'
 }
-mount_cluster() { types_block "$1" "$three" 3; }
+mount_cluster() { types_example "$1" setup/set-up-cluster-3; }
 step "the nodes start" all start_node
 step "all mount" all mount_cluster
-step "the group joins" types_block 1 "$three" 4
+step "the group joins" types_example 1 setup/set-up-cluster-4
 
 holders() {
     local i
@@ -32,7 +31,7 @@ find_owner() {
     owner=$(holders)
     [[ $owner == [123] ]] && on "$owner" timeout 5 ls /srv/nas/samba
 }
-smb() { on $laptop timeout 10 smbclient -U "anna%${password:-secret}" //$address/files -c "$1"; }
+smb() { on $laptop timeout 10 smbclient -U "anna%${password:-secret}" "${share:-//$address/files}" -c "$1"; }
 is_refused() { [[ $(password=wrong smb ls 2>&1) == *NT_STATUS_LOGON_FAILURE* ]]; }
 has_file() { smb "get file /root/got" && on $laptop cmp /root/file /root/got; }
 is_stored() { on "$owner" cmp - /mnt/kv/nas/files/file <"$work/$laptop/root/root/file"; }
@@ -40,14 +39,28 @@ writes_file() {
     on $laptop sh -c 'head -c 100K /dev/urandom >>/root/file' && smb "put /root/file file" && wait_until 30 is_stored
 }
 
+# ---- one server ----
+
+# This password stays on machine 1, so it must differ from the password that moves with the volume.
+uploads_document() { share=//10.0.0.1/documents password=first smb "put /etc/hostname file"; }
+on 1 useradd anna
+example samba/intro-1 >>"$work/1/root/etc/samba/smb.conf"
+step "one server shares a directory" types_example 1 samba/intro-2 <<<$'first\nfirst'
+step "the client writes there" wait_until 60 uploads_document
+step "another machine has the file" wait_until 30 on 2 grep -qx kv$laptop /mnt/kv/documents/file
+step "the server and the user are removed" on 1 sh -ec 'systemctl stop smbd; userdel anna'
+
+# ---- a share that survives its server ----
+
 # Debian's package starts Samba.
 type_recipe() {
     on "$1" systemctl -q enable --now smbd nmbd &&
-        block "$recipe" 1 | on "$1" sh -c 'cat >/etc/systemd/system/smbd.service' && types_block "$1" "$recipe" 2
+        example samba/share-survives-server-1 | on "$1" sh -c 'cat >/etc/systemd/system/smbd.service' &&
+        types_example "$1" samba/share-survives-server-2
 }
 step "the recipe is typed" all type_recipe
 step "one machine has the address" wait_until 60 find_owner
-step "the user gets a password" types_block "$owner" "$recipe" 3 <<<$'secret\nsecret'
+step "the user gets a password" types_example "$owner" samba/share-survives-server-3 <<<$'secret\nsecret'
 step "the client connects" wait_until 60 smb ls
 step "and writes" writes_file
 

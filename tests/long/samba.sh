@@ -34,16 +34,14 @@ chmod 755 "$work"
 mount_start lists acl,allow_other && mount_start volume volume=db,allow_other || exit 1
 mkdir "$work/lists/share" "$work/volume/share"
 # acl_share MOUNT: the share of rgkv-samba(7), under the name of that mount.
-acl_share() {
-    sed -n "/^\[share\]/,/^vfs/ { s/^\[share\]/[$1]/; s,/mnt/kv,$work/$1,; p }" "$top_srcdir/man/rgkv-samba.7.md"
-}
+acl_share() { example samba/windows-permissions | sed "s/^\[share\]/[$1]/; s,/mnt/kv,$work/$1,"; }
 
 {
     printf '[global]\ninterfaces = 127.0.0.1\nbind interfaces only = yes\nlog file = %s\n' "$work/samba/log"
     for name in "private dir" "lock directory" "state directory" "cache directory" "pid directory" "ncalrpc dir"; do
         echo "$name = $work/samba"
     done
-    manual=rgkv-samba.7.md block "Previous versions in Windows" 1
+    example samba/previous-versions-windows
     acl_share lists
     acl_share volume
 } >"$work/smb.conf"

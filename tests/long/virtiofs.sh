@@ -12,13 +12,8 @@ limit 900
 one_group
 size=$((4 << 20)) shared=$m/media
 
-# block N: prints that code block of the recipe, with the paths and addresses of this test.
-block() {
-    awk -v n="$1" '/^## / { inside = $0 == "## Shared directories" }
-        inside && /^```/ { seen += fenced = !fenced; next }
-        fenced && seen == n' "$top_srcdir/man/rgkv-vms.7.md" |
-        sed -E "s|/(srv\|run)/|$work/|g; s|/mnt/kv|$m|; s|^rgkvfs [^ ]*|$rgkvfs $controllers|"
-}
+# adapted EXAMPLE: prints that example of the manual, with the paths and addresses of this test.
+adapted() { example "$1" | sed -E "s|/(srv\|run)/|$work/|g; s|/mnt/kv|$m|; s|^rgkvfs [^ ]*|$rgkvfs $controllers|"; }
 
 boot() {
     mkdir -p "$work"/initrd/{bin,dev,mnt} && cp /bin/busybox "$work/initrd/bin/" &&
@@ -38,9 +33,9 @@ INIT
     chmod +x "$work/initrd/init" && mkfifo "$work/keyboard" && exec 5<>"$work/keyboard" &&
         (cd "$work/initrd" && find . | cpio -o -H newc --quiet) >"$work/initrd.cpio" || return 1
     # shellcheck disable=SC2046
-    qemu-system-x86_64 -accel tcg -nodefaults -display none -serial stdio -no-reboot $(block 2) \
-        -kernel "$kernel/vmlinuz" -initrd "$work/initrd.cpio" -append "console=ttyS0 quiet panic=-1" \
-        <&5 >"$work/console" &
+    qemu-system-x86_64 -accel tcg -nodefaults -display none -serial stdio -no-reboot \
+        $(adapted vms/shared-directories-2) -kernel "$kernel/vmlinuz" -initrd "$work/initrd.cpio" \
+        -append "console=ttyS0 quiet panic=-1" <&5 >"$work/console" &
     node_pid[qemu]=$!
     disown
     wait_until 300 grep -q "the guest is ready" "$work/console"
@@ -74,11 +69,12 @@ try_change() {
 }
 
 mounted[media]=1
-eval "$(block 1)" || die "the host's part of the recipe"
+eval "$(adapted vms/shared-directories-1)" || die "the host's part of the recipe"
 node_pid[virtiofsd]=$!
 disown
 mount_pids+=("$(mount_pid media)")
-wait_until 20 test -S "$work/media.sock" && boot && guest "$(block 3)" || die "no guest: $(tail "$work/console")"
+wait_until 20 test -S "$work/media.sock" && boot && guest "$(adapted vms/shared-directories-3)" ||
+    die "no guest: $(tail "$work/console")"
 must guest "head -c $size /dev/zero | tr '\\0' n >/new"
 
 for change in rewrite change_in_place rewrite_in_guest rewrite_after_upgrade; do try_change $change $size; done

@@ -2,7 +2,7 @@
 # The migration recipe of rgkv-vms(7) passes --unsafe to libvirt only if no disk of the guest is local. A function plays
 # virsh, with the output of libvirt 9.0; tests/long/guests.sh migrates a real guest.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
-recipe=$(sed -n '/^virsh .*domblklist/,/virsh migrate/p' "$top_srcdir/man/rgkv-vms.7.md")
+recipe=$(example vms/libvirt-2) || exit 1
 
 # migrates DISK…: true if the recipe migrates a guest with these disks.
 migrates() {

@@ -162,8 +162,8 @@ check "the claim's name restores it" run 1 volume restore shop/data
 create OK db 8 "$db"
 check_same "with its files" "$(get 1 db/file)" second
 for name in early late; do create OK $name 8 "$once $(claim twice)" && delete OK $name; done
-recipe=$(sed -n 's/^rgkvfs \(volume restore \)/\1/p' "$top_srcdir/man/rgkv-kubernetes.7.md")
-namespace=shop claim=twice volume=early eval "run 1 $recipe"
+recipe=$(example_line kubernetes/restore-deleted-claim "rgkvfs volume restore")
+namespace=shop claim=twice volume=early eval "run 1 ${recipe#rgkvfs }"
 check_same "the manual's recipe restores the volume that it names" "$(tops '^early$') $(tops '^late$')" "1 0"
 
 # The test edits the deadlines in the record, since it cannot wait for seven days.

@@ -9,8 +9,7 @@ set_up_podman() { podman_prepare "$1" && on "$1" podman load -q <"$work/images/p
 for i in 1 2; do step "machine $i has Podman" set_up_podman $i; done
 
 follows_recipe() {
-    on "$1" sh -c 'printf "%s\n" "$0" >/etc/systemd/system/db.service' "$(block $containers#Podman 1)" &&
-        on "$1" systemctl enable --now db
+    example containers/podman >"$work/$1/root/etc/systemd/system/db.service" && on "$1" systemctl enable --now db
 }
 
 step "the recipe starts the database" follows_recipe 1
@@ -99,7 +98,7 @@ step "prune refuses to remove the stopped database" on 1 sh -c \
     'podman volume prune --force 2>&1 | grep "run: rgkvfs volume remove db" >/dev/null'
 step "which keeps its files" on 3 test -s /mnt/kv/db/PG_VERSION
 step "that command removes it" on 1 sh -ec 'rgkvfs volume remove db >/dev/null; test ! -e /mnt/kv/db'
-step "one command restores it" types 3 "man/rgkv-plugin.7.md#Removing and restoring" restore
+step "one command restores it" on 3 rgkvfs volume restore db
 on 1 systemctl start db
 step "with all rows" has_all_rows
 echo "plugin-podman: all done"
