@@ -36,10 +36,10 @@ rgkvfs volume create db /mnt/kv && mkdir /mnt/kv/docs || die "no volume"
 head -c 20M /dev/urandom >/mnt/kv/db/data && echo text >/mnt/kv/docs/note
 describe >"$work/original"
 
-check "restic gets its settings" types "With restic and S3" 1
+check "restic gets its settings" types backup/with-restic-s3
 check_errno EACCES "which no other user reads" setpriv --reuid 7 cat $settings
 sed -i "s|https://s3.example.com|$(server_address)|; s/'your /'/" $settings
-check "the repository is made" types "With restic" 2
+check "the repository is made" types backup/with-restic-2
 check "a backup is made" backs_up alpha
 check "the server has its data" test "$(du -sm "$work/s3/backups" | cut -f 1)" -ge 20
 check "a rehearsal succeeds" logged rgkvfs restore --check

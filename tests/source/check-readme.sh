@@ -1,6 +1,7 @@
 #!/bin/bash
-# Each code block of the README is fenced, parses, and is checked by tests/system/machines/readme.sh. That test runs
-# the block for Docker only in its long form, so this one also checks that each line begins with a command.
+# Each code block of the README is fenced. Unless its language is `text`, which shows output, it also parses, and is
+# checked by tests/system/machines/readme.sh. That test runs the block for Docker only in its long form, so this one
+# also checks that each line begins with a command.
 set -eu
 cd "${top_srcdir:-.}"
 . tests/lib/readme-lib.sh
@@ -14,7 +15,7 @@ is_command() { [[ $1 = docker || $1 = rgkvfs ]] || type -- "$1" >/dev/null 2>&1;
 # arguments.
 faults_of() {
     local block name word
-    rm -rf "$work/blocks"
+    rm -rf "$work"/blocks{,.output}
     readme_split "$1" "$work/blocks" || true
     for block in "$work"/blocks/*; do
         name=${block##*-}
@@ -39,5 +40,6 @@ finds "no function after_new_section" '$a## New section\n```sh\ntrue\n```'
 finds "several blocks" '/^## Try it/a```sh\ntrue\n```'
 finds "fence this block" '/^## Try it/a\\n    true'
 finds "begins with 'postgres:" 's/ postgres:/\npostgres:/'
+finds "begins with 'degraded:'" 's/^```text$/```sh/'
 finds "syntax error" 's/; done &$/ \&/'
 exit $bad

@@ -43,7 +43,7 @@ check "a missing file is noticed, too" is_refused "it has 8 names instead of 9 i
 
 # ---- tar ----
 
-types "With tar" 1
+types backup/with-tar
 rehearses tar
 cp $archive "$work/good"
 mkdir "$work/bin"
@@ -58,18 +58,18 @@ cp "$work/good" $archive
 
 # ---- borg and restic ----
 
-types "With borg" 1
+types backup/with-borg-1
 rgkvfs backup --run -- borg init --encryption none || die "no repository"
 rehearses borg
 if [ -n "${RGKVFS_FULL:-}" ] && has restic "its backups"; then
-    types "With restic" 1 && types "With restic" 2
+    types backup/with-restic-1 && types backup/with-restic-2
     rehearses restic
 fi
 
 # ---- the file in the snapshot ----
 
 mkdir $kv/app/moved && ln $kv/app/one/file $kv/app/moved/ && mv $kv/app/moved $kv/
-types "With tar" 1
+types backup/with-tar
 check "tar backs up hard links that cross top-level directories" backs_up alpha
 check "and each directory is restored alone" checks_out app
 check "the other one, too" checks_out moved

@@ -18,7 +18,7 @@ reset_copy() { rm -r $copy && cp -a "$work/saved" $copy; }
 
 new_cluster
 rgkvfs volume create db /mnt/kv && mkdir /mnt/kv/docs && echo text | tee /mnt/kv/{db,docs}/file >/dev/null || exit 1
-types "With rsync" 1
+types backup/with-rsync
 mkdir -m 755 $copy
 check "an additional copy is made" logged rgkvfs backup /mnt/kv -- true
 sed "s|$copy|/var/backups/usb|" $settings >"$work/usb"
@@ -57,7 +57,7 @@ echo text >/mnt/kv/early
 is_held_back "a backup without a manifest is protected, too" timer
 check "an additional copy is replaced" logged rgkvfs backup --replace --config "$work/usb"
 is_held_back "that does not concern the timer's destination" rgkvfs backup
-check "a person can replace it" logged rgkvfs backup --replace
+check "a person can replace it" types backup/new-cluster
 check "which happens" copy_has early
 rm $copy/.rgkvfs-manifest
 check "a cluster replaces its own backup of an older release" logged rgkvfs backup

@@ -77,7 +77,7 @@ check "the description has a limit and a mark" grep -q '^name: db .* limit: 2097
 plugin_start
 plugin Mount '{"Name":"shared","ID":"one"}' || die "no shared volume"
 check "a share prevents a removal" refuses "in use on" remove shared
-types "With rsync" 1
+types backup/with-rsync
 check "rsync makes a backup" backs_up alpha
 check "which has the share" compgen -G "/var/backups/kv/.volumes/shared@*" >/dev/null
 check "an ordinary directory has no attribute" prints_nothing getfattr -m - --absolute-names /var/backups/kv/.volumes
@@ -110,7 +110,7 @@ check "a backup is unpacked in a deeper directory" rsync -aX /var/backups/kv/{db
 restores rsync
 check "the seven days of a removed volume count in the new cluster" \
     grep -Eq '"delete_logged_s": 6[0-9]{5}\b' $kv/.volumes/.removed-gone-*
-types "With tar" 1
+types backup/with-tar
 check "tar makes a backup" backs_up alpha
 new_cluster
 check "tar alone unpacks it" tar -C $kv --numeric-owner --xattrs --xattrs-include='*' -xf /var/backups/kv.tar.gz
@@ -119,10 +119,10 @@ check "a backup hides the manifest that tar has left" \
     rgkvfs backup $kv -- sh -c "! cmp -s .rgkvfs-manifest $kv/.rgkvfs-manifest && ls -A | uniq -d | cmp - /dev/null"
 restores tar
 if [ -n "${RGKVFS_FULL:-}" ] && has restic "its recipe" && has borg "its recipe"; then
-    types "With restic" 1 && types "With restic" 2
+    types backup/with-restic-1 && types backup/with-restic-2
     check "restic makes a backup" backs_up alpha
     restores restic
-    types "With borg" 1 && types "With borg" 2
+    types backup/with-borg-1 && types backup/with-borg-2
     check "borg makes a backup" backs_up alpha
     restores borg
 fi

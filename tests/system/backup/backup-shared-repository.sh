@@ -17,16 +17,16 @@ takes_own_backup() {
 new_cluster
 mkdir /mnt/kv/docs "$work/laptop" && echo ours >/mnt/kv/docs/note && echo photo >"$work/laptop/file"
 
-types "With restic" 1 && types "With restic" 2 && types "With restic" 3 || die "no repository"
+types backup/with-restic-1 && types backup/with-restic-2 && types backup/with-restic-3 || die "no repository"
 # The policy keeps one snapshot for each day.
 for hour in 10 11; do must tool restic -q backup --host laptop --time "2020-01-01 $hour:00:00" "$work/laptop"; done
 check "restic backs up, and forgets" backs_up alpha
 check "by the recipe's policy" printed "keep 30 daily"
 check_same "but not the snapshots of another host" "$(snapshots_of laptop)" 2
-types "With restic" 1
+types backup/with-restic-1
 takes_own_backup restic
 
-types "With borg" 1
+types backup/with-borg-1
 must tool borg init --encryption none
 check "borg backs up" backs_up alpha
 takes_own_backup borg

@@ -13,6 +13,8 @@ volume_stop() { "$rgkvfs" umount "$work/db" && unset "mounted[db]"; }
 # What the directory itself has.
 own_attributes() { stat -c '%a %u:%g' "$1" && (cd "$1" && getfattr -d . data && getfacl -n . data data/PG_VERSION); }
 
+without_ids() { sed -E 's/backup [0-9a-f]{8} /backup ID /; s/[0-9]/0/g'; }
+
 # restores TOOL
 restores() {
     local tool=$1 before after attributes undo
@@ -33,7 +35,10 @@ restores() {
     echo "$tool" >/mnt/kv/docs/note
     volume_stop
 
-    check "$tool: the volume is restored" logged rgkvfs restore db
+    check "$tool: the volume is restored" logged run_console restore/restore-one-volume
+    [ "$tool" != restic ] || check_same "the command prints the manual's lines" \
+        "$(grep -E '^(using|db is) ' "$work/typed" | without_ids)" \
+        "$(console_output restore/restore-one-volume | without_ids)"
     undo=$(sed -n 's/.*rgkvfs volume rollback \([^ ]*\).*/\1/p' "$work/typed")
     check "$tool: the state before that is kept" logged rgkvfs volume remove "$undo" /mnt/kv
     check_same "$tool: other directories stay as they are" "$(cat /mnt/kv/docs/note)" "$tool"
@@ -63,10 +68,10 @@ setfacl -m u:9:rx,d:u:9:r "$work/db" && setfacl -m u:9:r "$data/PG_VERSION" || d
 server_start
 pgbench -iq 2>/dev/null && sql "create table marks (mark text)" || die "pgbench makes no tables"
 
-check "restic gets its settings" types "With restic" 1
-check "and its repository" types "With restic" 2
+check "restic gets its settings" types backup/with-restic-1
+check "and its repository" types backup/with-restic-2
 restores restic
-check "rsync gets its settings" types "With rsync" 1
+check "rsync gets its settings" types backup/with-rsync
 restores rsync
 server_stop
 done_testing

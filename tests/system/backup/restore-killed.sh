@@ -2,6 +2,7 @@
 # Kills a restore before each save of its journal, and then resumes or undoes it. The short form alternates between
 # the two; RGKVFS_FULL=1 tries both after each kill, and also kills at each line of output.
 . "${top_srcdir:-.}/tests/lib/restore-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 900
 has strace "the kills" || exit 77
 
@@ -22,7 +23,10 @@ change() {
         touch -d 2020-01-01 "$m"/{db/2,db/later,note} && volume set db size=30M private=false || die "no changes"
 }
 # gets_out WAY: a kill before the plan or after its deletion leaves nothing to resume or undo.
-gets_out() { restores "--$1" >/dev/null || printed "there is no unfinished restore"; }
+gets_out() {
+    logged run_example_line restore/interrupted-restore "--$1" "s,\$, --config $settings," >/dev/null ||
+        printed "there is no unfinished restore"
+}
 
 # kills CALL N WAY: returns 1 if the restore has ended before that call.
 kills() {

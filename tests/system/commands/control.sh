@@ -1,6 +1,7 @@
 #!/bin/bash
 # The control tree: texts, errnos and sentences.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 90
 hold_timers
 cluster_start 3
@@ -75,10 +76,9 @@ check_same "and the keys are there" "$(cat "$work/a/before")" x
 # several groups in one config, as rgkvfs-ctrl(5) shows
 number() { sed -n 's/^num //p' "$c/config"; }
 before=$(number)
-cat >"$c/join" <<END
-103 ${node_addr[1]}
-104 ${node_addr[2]}
-END
+renames="s,/mnt/kv,$work/a,; s/^101/103/; s/^102/104/"
+for i in 1 2 3; do renames+="; s/10.0.0.[$i$((i + 3))]:7400/${node_addr[$i]}/"; done
+must run_example rgkvfs-ctrl/join "$renames"
 check_same "lines that cat writes join in one config" "$(number) $(grep -c '^group' "$c/config")" "$((before + 1)) 3"
 check "they leave" bash -c "echo 103 104 > '$c/leave'"
 check_same "settled without them" "$(cat "$c/settled")" ok

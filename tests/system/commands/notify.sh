@@ -3,6 +3,7 @@
 # service. test_fuse_notify.c has the rules for what is a change.
 . "${top_srcdir:-.}/tests/lib/lib.sh" || exit 1
 . "$top_srcdir/tests/lib/hosts-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 150
 name_nodes alpha bravo charlie
 cluster_start 3
@@ -13,9 +14,9 @@ mkdir "$work/bin"
 printf '#!/bin/sh\n{ echo "Subject: $2"; cat; } >>%s/posts\n' "$work" >"$work/bin/mail"
 chmod +x "$work/bin/mail"
 
-# settings N: writes the manual's Nth settings file, and adds this test's mount.
+# settings EXAMPLE: writes that settings file, and adds this test's mount.
 settings() {
-    awk -v n="$1" '/^END$/ { on = 0 } on; /^cat > / { on = !--n }' "$top_srcdir/man/rgkv-notify.7.md" >"$work/settings"
+    must run_example "$1" "s,/etc/default/rgkvfs-notify,$work/settings,"
     printf 'export RGKVFS_NOTIFY_MOUNT="%s" # a comment\r\n' "$work/a" >>"$work/settings"
 }
 # run: prints the exit status, and what was sent.
@@ -34,7 +35,7 @@ has_lost() { [[ $("$rgkvfs" check "$work/a") == "degraded: ${node_addr[$1]} has 
 check "no command" sends "3 "
 check "and the reason" grep -q "RGKVFS_NOTIFY_COMMAND is not set" "$work/said"
 
-settings 1
+settings notify/setting-it-up-1
 check "the cluster is sound" wait_until 30 is_sound
 # A new cluster is sound about two seconds before it has recorded the names, and a killed node cannot report its name.
 check "it has recorded the host names" wait_until 30 has_names
@@ -45,7 +46,8 @@ if has curl "the recipe with curl"; then
     python3 "$top_srcdir/tests/lib/post_sink.py" "$work" 2>/dev/null &
     echo $! >>"$work/pids"
     wait_until 20 test -s "$work/port" || die "no web service"
-    settings 2
+    settings notify/setting-it-up-2
+    check_same "only root reads the settings with the URL" "$(stat -c %a "$work/settings")" 600
     printf 'URL=http://127.0.0.1:%s/\nno_proxy=127.0.0.1\n' "$(<"$work/port")" >>"$work/settings"
     node_kill 3
     check "a machine is lost" wait_until 30 has_lost 3
@@ -54,7 +56,7 @@ if has curl "the recipe with curl"; then
     rm "$work/broken"
     check "and is tried again" sends "0 Title: rgkvfs is degraded*charlie (${node_addr[3]}) has been silent*"
     check "with the host's name in the details" grep -q "^- charlie has been silent" "$work/posts"
-    settings 1
+    settings notify/setting-it-up-1
 else
     node_kill 3
 fi

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Types the README's lines for the playground and checks their results. Then a newcomer's detours: a port or a mount
-# point in use, a second start, a dead node or mount, a reboot, and a user who is not root.
+# Runs the playground's lines of the README and of rgkv-groups(7), and checks their results. Then a newcomer's detours:
+# a port or a mount point in use, a second start, a dead node or mount, a reboot, and a user who is not root.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/readme-lib.sh" || exit 1
@@ -16,7 +16,10 @@ cp "$rgkvd" "$rgkvfs" "$work/.build/quickstart"
 echo 'rgkvd rgkvfs:' >"$work/.build/quickstart/Makefile"
 touch "$work/tests/packages.sh"
 readme_split "$top_srcdir/README.md" "$work/blocks" || exit 1
-sed "s|/mnt/playground|$work/kv|g" "$work"/blocks/*-the_controllers_files >"$work/lines"
+own_mount="s|/mnt/playground|$work/kv|g"
+sed "$own_mount" "$work"/blocks/*-kill_a_node >"$work/readme-lines"
+{ example groups/trying-them-playground-1 && example groups/trying-them-playground-2; } |
+    sed "$own_mount" >"$work/manual-lines"
 cd "$work" || exit 1
 export HOME=$work/home
 data=$HOME/.rgkvfs-playground ctrl=$work/kv/.ctrl
@@ -32,16 +35,40 @@ printed() { grep -qF -- "$1" out || { cat out; return 1; }; }
 start() { sh fuse/quickstart.sh --cluster "$work/kv" >out 2>&1; }
 state_is() { head -n 1 "$ctrl/status" | grep -q "^$1"; }
 groups_with_shards() { awk '$3 == "serving" { print $2 }' "$ctrl/shards" | sort -u | xargs; }
+group_of() { python3 -c 'import os, sys; print(int(os.getxattr(sys.argv[1], "user.rgkv.group")))' "$1"; }
+without_seconds() { sed 's/ [0-9]* s$/ N s/' "$@"; }
+
+# types TEXT: runs the next line of descriptor 3, which must contain TEXT, in this shell.
+types() {
+    local line
+    read -r -u 3 line && [[ $line == *"$1"* ]] || die "the next line lacks '$1': $line"
+    eval "$line" >out 2>&1 3<&- || die "$line: $(cat out)"
+    cat out >>all-output
+}
 
 # ---- the README ----
 
-# types TEXT: runs the README's next line, which must contain TEXT, in this shell.
-exec 3<lines
-types() {
-    local line
-    read -r -u 3 line && [[ $line == *"$1"* ]] || die "the README's next line lacks '$1': $line"
-    eval "$line" >out 2>&1 3<&- || die "$line: $(cat out)"
-}
+exec 3<readme-lines
+types --cluster
+types ">> $work/kv/lines"
+check "the appends begin" wait_until 60 test -s kv/lines
+check "7501 to 7503 store the file" \
+    grep -qx "group $(group_of kv/lines) 127.0.0.1:7501 127.0.0.1:7502 127.0.0.1:7503" "$ctrl/config"
+types "kill -9"
+check "the node dies during the appends" test "$(wc -l <kv/lines)" -lt 1000
+types cmp
+types /status
+check "each line is there once" lines_are kv/lines 1000
+check_same "one node is dead" "$(nodes | wc -l)" 8
+types --end
+check "the README leaves nothing" is_gone
+check_fails "the README has no further line" read -r -u 3
+check_same "the output is as the README shows it" "$(without_seconds all-output)" \
+    "$(without_seconds blocks.output/*-kill_a_node)"
+
+# ---- the manual ----
+
+exec 3<manual-lines
 types --cluster
 check_same "nine nodes run" "$(nodes | wc -l)" 9
 check_same "they listen on loopback" "$(ss -Hltn | awk '{ print $4 }' | sort)" "$(seq -f 127.0.0.1:%g 7501 7509)"
@@ -61,19 +88,15 @@ moved=$(diff before "$ctrl/config" | sed -n 's/^> shard \(.*\) 103$/\1/p')
 types /settled
 check "the shards have arrived" printed ok
 check_same "two groups serve them" "$(groups_with_shards)" "102 103"
-types ">> $work/kv/count"
-check "the appends begin" wait_until 60 test -s kv/count
+seq 1000 >kv/count
 check_same "the moved shard holds the file" \
     "$(python3 -c 'import os; print(int(os.getxattr("kv/count", "user.rgkv.shard")))')" "$moved"
-types "kill -9"
-check "the node dies during the appends" test "$(wc -l <kv/count)" -lt 1000
-types cmp
-check "the README finds the file whole" printed whole
-check "each line is there once" lines_are kv/count 1000
-check_same "one node is dead" "$(nodes | wc -l)" 8
+check_same "which is the one that the manual names" "$moved" 9
+kill -9 "$(cat ~/.rgkvfs-playground/7507.pid)"
+check "the file outlasts a node of its group" lines_are kv/count 1000
 check "the cluster notices" wait_until 60 state_is degraded
-types /status
-dead=$(grep -o '127.0.0.1:[0-9]* has been silent' out | head -n 1)
+check_same "one node is dead" "$(nodes | wc -l)" 8
+dead=$(grep -o '127.0.0.1:[0-9]* has been silent' "$ctrl/status" | head -n 1)
 check "status names a member of group 103" grep -qE "^group 103.* ${dead%% *}( |$)" "$ctrl/config"
 
 # ---- a second start ----
@@ -105,7 +128,7 @@ check "the end names a mount that the user has added" printed "$work/own is stil
 kill -KILL "$own" && umount -l own
 check "the end leaves nothing" is_gone
 check "other programs live on" kill $stranger
-check_fails "the README has no further line" read -r -u 3
+check_fails "the manual has no further line" read -r -u 3
 check "a second end is harmless" sh fuse/playground.sh --end
 
 # ---- a mount point or a port in use ----
@@ -127,9 +150,11 @@ check_fails "the playground does not start" start
 check "it names the port" grep -q "127.0.0.1:7503.*in use" out
 check "the failed start leaves nothing" is_gone
 rmdir kv
-timeout 100 bash <lines >out 2>&1
-check "the README's lines are pasted all the same" printed "127.0.0.1:7503"
-check "they write nowhere" test ! -e kv
+for lines in readme-lines manual-lines; do
+    timeout 100 bash <$lines >out 2>&1
+    check "the $lines are pasted all the same" printed "127.0.0.1:7503"
+    check "they write nowhere" test ! -e kv
+done
 kill $stranger
 wait $stranger
 

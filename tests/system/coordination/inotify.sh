@@ -3,6 +3,7 @@
 # in the store, and goes on across kills and upgrades. RGKVFS_FULL=1 tries more options of the watching mount.
 . "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 ip link set lo up
 limit 240
 one_group
@@ -555,15 +556,14 @@ def inotify_off_reports_only_the_own_mount(a, b):
 PY
 
 # The example of the manual, with two mounts for its two machines.
-page=$top_srcdir/man/rgkv-inotify.7.md
-example() { awk -v n="$1" '/^```/ { seen += code = !code; next } code && seen == n' "$page"; }
 if has inotifywait "the manual's example"; then
-    example 1 | sed "s|/mnt/kv|$work/b|g; s|^inotifywait|exec &|" >"$work/example"
+    example watch/programs-use-inotify-1 | sed "s|/mnt/kv|$work/b|g; s|^inotifywait|exec &|" >"$work/example"
     bash -e "$work/example" >"$work/said" 2>&1 &
     echo $! >>"$work/pids"
     check "inotifywait begins" wait_until 30 grep -q established "$work/said"
-    check "the other machine writes" bash -ec "$(example 2 | sed "s|/mnt/kv|$m|g")"
-    said_all() { same "$(sed "1,/established/d; s|$work/b|/mnt/kv|" "$work/said")" "$(example 3)"; }
+    check "the other machine writes" run_example watch/programs-use-inotify-2 "s|/mnt/kv|$m|g"
+    shown=$(output_after watch/programs-use-inotify-2)
+    said_all() { same "$(sed "1,/established/d; s|$work/b|/mnt/kv|" "$work/said")" "$shown"; }
     wait_until 30 said_all
     check "inotifywait prints what the manual shows" said_all
     kill $!

@@ -20,13 +20,8 @@ sed -i "s,/run/nginx.pid,$work/nginx.pid,; s,^worker_processes .*,worker_process
 must mount --bind "$work/etc" /etc/nginx
 for dir in /var/log/nginx /var/lib/nginx; do must mount -t tmpfs tmpfs $dir; done
 
-# block N MOUNT: the recipe's Nth shell block, for that mount.
-block() {
-    awk -v n="$1" '/^## / { on = /^## Reload nginx/ } /^```/ { code = on && /sh$/ && ++i == n; next } code' \
-        "$top_srcdir/man/rgkv-services.7.md" | sed "s,/mnt/kv,$2,g"
-}
-block 1 "$work/b" >"$work/follow"
-block 2 "$m" >"$work/release"
+example recipes/reload-nginx-when-1 | sed "s,/mnt/kv,$work/b,g" >"$work/follow"
+example recipes/reload-nginx-when-3 | sed "s,/mnt/kv,$m,g" >"$work/release"
 follow() {
     setsid sh "$work/follow" 2>>"$work/said" &
     follower=$!

@@ -86,7 +86,7 @@ check "grep -r ends" test $? != 124
 
 # ---- the manual ----
 
-awk '/^## / { on = $0 == "## Examples" } on && /^```/ { code = !code; next } code' "$top_srcdir/man/rgkv-watch.7.md" |
+{ example watch/examples-1 && example watch/examples-2 && example watch/examples-3 || fail "an example is missing"; } |
     sed "s|/mnt/kv|$m|g" >"$work/examples"
 without_revisions() { sed -E 's/[0-9]+([ ,])/N\1/'; }
 check_same "the examples print what their comments say" \

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Damaged files can be removed, replaced and emptied, and that halts nobody (P124). The group has only one member, so
-# this is also the recipe of rgkv-verify(7): new members finish their copy once the damaged files are gone.
+# this is also the recipe of rgkv-damage(7): new members finish their copy once the damaged files are gone.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/free-space-lib.sh"
 . "$top_srcdir/tests/lib/extents-lib.sh"

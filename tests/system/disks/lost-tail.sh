@@ -2,6 +2,7 @@
 # A log has lost its end (P117 to P119). Its member elects no leader without the lost appends, and catches up. If nobody
 # has those appends, `--lost` continues, or `--salvage` on a node without peers.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 240
 m=$work/a
 
@@ -43,9 +44,17 @@ append 21 30
 crash_after 3 30
 node_kill 2
 cut_at 3 26
-entry_of() { "$rgkvd" --data "$work/node$1" --lost "${node_addr[2]}" | sed -n '/group 101/{n;s/.*, entry //p}'; }
+# lost I [OPTION]: runs the manual's command on node 1 or 3.
+lost() {
+    run_example failures/recovering-without-running \
+        "s,/var/lib/rgkv,$work/node$1,; s/10.0.0.2/${node_addr[2]}/; s/10.0.0.3/${node_addr[$((4 - $1))]} ${2:-}/"
+}
+entry_of() { lost "$1" | sed -n '/group 101/{n;s/.*term [0-9]*, entry //p}'; }
+sums() { find "$work"/node[13]/{manifest,replicas} -type f -exec md5sum {} + | sort; }
+before=$(sums)
 check "--lost shows which log reaches further" test "$(entry_of 3)" -gt "$(entry_of 1)"
-check "--lost is accepted" "$rgkvd" --data "$work/node3" --lost "${node_addr[1]},${node_addr[2]}" --yes
+check_same "and changes nothing" "$(sums)" "$before"
+check "--lost is accepted" lost 3 --yes
 node_again 3
 remount
 check "a shortened log continues alone" has_lines 25

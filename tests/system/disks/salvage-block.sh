@@ -3,6 +3,7 @@
 # that block, and each read of it then fails (P135): first with three nodes, and then with a node without peers.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/extents-lib.sh"
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 400
 m=$work/a
 node_options=("${extent_options[@]}")
@@ -109,6 +110,10 @@ check "the state names the cause" wait_until 40 status_prints "if a change needs
 mount_stop a
 for i in 1 2 3; do node_kill $i; done
 salvage --lost "${node_addr[2]},${node_addr[3]}"
+must cp "$twin/head" "$m/shared/intact"
+check_same "the manual's command finds the files with lost blocks" \
+    "$(LC_ALL=C run_example damage/block-given-up "s,/mnt/kv,$m," 2>&1 | sort)" \
+    "$(printf 'cat: %s: Input/output error\n' "$m"/shared/{head,unread,written})"
 check_errno EIO "another lost block still gives an error" md5sum "$m/shared/unread"
 check_errno EIO "and refuses a write" dd if=/dev/zero of="$m/shared/unread" bs=1 count=1 seek="$unread_offset" \
     conv=notrunc,fsync

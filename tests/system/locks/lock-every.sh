@@ -1,6 +1,9 @@
 #!/bin/bash
 # `rgkvfs lock --every` on three mounts, and the manual's recipe for cron. test_fuse_lock_tools.c has the skewed clocks.
+. "${top_srcdir:-.}/tests/lib/own-net.sh"
 . "${top_srcdir:-.}/tests/lib/cases-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
+ip link set lo up
 limit 180
 has setfattr "the record" || done_testing
 one_group
@@ -30,12 +33,10 @@ holder_ends() {
 
 # ---- the recipe ----
 
-line=$(grep -m 1 '^\*.* root rgkvfs lock' "$top_srcdir/man/rgkv-locks.7.md") || die "the manual has no recipe"
+mount -t tmpfs tmpfs /usr/local/sbin && ln -s "$rgkvfs" /usr/local/sbin || die "rgkvfs is not installed"
 printf '#!/bin/sh\necho >>%s\ntest -e %s\n' "$runs" "$work/works" >"$work/report"
 chmod 755 "$work/report"
-line=${line#* root }
-line=${line/\/usr\/local\/bin/$work}
-cron() { PATH=${rgkvfs%/*}:$PATH sh -c "${line/\/mnt\/kv/$work/$1}"; }
+cron() { run_cron locks/run-cron-job-1 "s,/mnt/kv,$work/$1,; s,/usr/local/bin/,$work/,"; }
 check_status 1 "a failed run has its status" cron a
 check_status 1 "and is repeated" cron c
 check_runs "so the job has run twice" 2

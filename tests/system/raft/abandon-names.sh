@@ -1,6 +1,6 @@
 #!/bin/bash
 # P19: two directories have their files in group 102, and their names in group 101, which is abandoned. The names
-# return. One of them was used again meanwhile, and returns by the recipe of rgkv-recovery(7).
+# return. One of them was used again meanwhile, and returns by the recipe of rgkv-quorum(7).
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
 limit 200
 m=$work/a

@@ -3,6 +3,7 @@
 # then they begin empty elsewhere. A machine that comes back after all deletes what it had. Four nodes: the controller, two groups
 # of one, and one that takes over.
 . "${top_srcdir:-.}/tests/lib/cluster-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 60
 nodes_start 4 1
 mount_start a || exit 1
@@ -25,7 +26,7 @@ check "moves says what the others wait for" wait_until 10 moves_say 'why="group 
 check_same "a living shard is served" "$(cat "$work/a/$alive")" old
 num=$(sed -n 's/^num //p' "$work/a/.ctrl/config")
 
-check "abandoned" wait_until 10 bash -c "echo '101 101' >'$work/a/.ctrl/abandon'"
+check "abandoned" wait_until 10 run_example quorum/no-copy-can-2 "s,/mnt/kv,$work/a,"
 check_same "one new config" "$(sed -n 's/^num //p' "$work/a/.ctrl/config")" $((num + 1))
 check "all are served again" settled a
 check_same "nothing is left with it" "$(shards_of 101)" 0

@@ -1,4 +1,5 @@
-"""The rules of rgkv-calls(7) and rgkv-locks(7), and the errors of rgkvfs(8), for the calls of orders.py. Nothing here touches a file.
+"""The rules of rgkv-calls(7) and rgkv-locks-spec(7), and the errors of rgkvfs(8), for the calls of orders.py.
+Nothing here touches a file.
 
 The manual leaves room in places, so a call has a list of outcomes: each is a result and the state that follows from it.
 Contents are strings with one letter per unit. Each process has at most one descriptor, and writes its own digit."""

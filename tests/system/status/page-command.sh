@@ -15,6 +15,12 @@ is_closed() {
     local listeners
     listeners=$(on 1 ss -Hltn sport "$1") && [ -z "$listeners" ]
 }
+# manual_says TEXT LINE: the line of the manual's example that contains LINE succeeds on machine 1, and prints TEXT.
+manual_says() {
+    check "the manual's line with '$2'" \
+        on 1 env "PATH=${rgkvfs%/*}:$PATH" bash -ec "exec >$work/out 2>&1; $(example_line monitoring/status-page "$2")"
+    check "it prints '$1'" printed "$1"
+}
 start_node() {
     on 1 sh -c "$rgkvd --data /var/lib/rgkv --config /etc/default/rgkvd $* &" >"$work/node1.log" 2>&1
     wait_until 60 grep -q 'ready on' "$work/node1.log" || die "the node does not start"
@@ -24,18 +30,18 @@ start_node() {
 
 says 0 "The page is off" 1 page
 check "a page that is off logs nothing" no_match 'status page' "$work/node1.log"
-says 0 "http://127.0.0.1:7480/" 1 page on
+manual_says "http://127.0.0.1:7480/" "# at http://127.0.0.1:7480/"
 check "it prints the tunnel" printed "ssh -L 7480:127.0.0.1:7480 kv1"
 check "it names the readers" printed "All users and programs of this machine"
 says 0 "The page is on" 1 page
 check "the page describes the cluster" wait_until 60 reads 1 127.0.0.1:7480
 check_fails "another machine cannot read it" reads 2 10.0.0.1:7480
 says 0 "http://127.0.0.1:7480/" 1 page on
-says 0 "Everyone who reaches TCP port 7480" 1 page on 0.0.0.0
+manual_says "Everyone who reaches TCP port 7480" "# for the network"
 check "now another machine can" wait_until 60 reads 2 10.0.0.1:7480
 says 0 "The page has left 0.0.0.0:7480" 1 page on 7481
 check "the old port is closed" is_closed 7480
-says 0 "The page is off" 1 page off
+manual_says "The page is off" "page off"
 check "the port is closed when the command ends" is_closed 7481
 says 0 "The page is off" 1 page off
 echo nonsense >"$work/1/etc/rgkvd-page"

@@ -1,11 +1,10 @@
 #!/bin/bash
 # Types the recipes of rgkv-snapshots(7) and rgkv-import(7). PostgreSQL is busy during the snapshot, and must start from
 # a clone of it and after a rollback to it. A function stands in for docker.
-. "${top_srcdir:-.}/tests/lib/backup-lib.sh" || exit 1
+. "${top_srcdir:-.}/tests/lib/manual-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/volume-lib.sh" || exit 1
 . "$top_srcdir/tests/lib/postgres-lib.sh" || exit 1
 limit 300
-manual=rgkv-snapshots.7.md
 mount -t tmpfs tmpfs /var/lib || die "no tmpfs"
 top_srcdir=$(realpath "$top_srcdir")
 export work
@@ -42,26 +41,25 @@ pgbench -iq 2>/dev/null || die "pgbench makes no tables"
 load_start
 check "PostgreSQL is busy" commits_more
 before=$(commits)
-check "a snapshot is taken" types "An upgrade that went wrong" 1
+check "a snapshot is taken" types snapshots/upgrade-went-wrong-1
 check "PostgreSQL is still busy" commits_more
-check "a clone is made meanwhile" types "Clones" 1
+check "a clone is made meanwhile" types snapshots/clones
 after=$(commits)
 kill "$load" && wait "$load"
 sql "create table upgraded as select 1; drop table pgbench_tellers" && sql checkpoint || die "no upgrade"
-check "the snapshot is mounted" types "Read a snapshot" 1
+check "the snapshot is mounted" types snapshots/read-snapshot
 check_same "and has the files" "$(cat "$work/typed")" data
-check "the volume is rolled back" types "An upgrade that went wrong" 2
+check "the volume is rolled back" types snapshots/upgrade-went-wrong-2
 starts db
 starts db-test
-check "the snapshot is dropped" types "An upgrade that went wrong" 4
+check "the snapshot is dropped" types snapshots/upgrade-went-wrong-4
 check "and the list has shown the undo" grep -q 'db@undo-' "$work/typed"
 
-check "a volume is left out of schedules" types "Snapshots of one volume" 1
+check "a volume is left out of schedules" types snapshots/snapshots-one-volume
 check_same "by its attribute" "$(getfattr --only-values -n user.rgkv.snapshots cam)" off
 
-manual=rgkv-import.7.md
 mkdir /var/lib/shop && echo goods >/var/lib/shop/stock
-check "a directory is imported" types "Import a directory" 1
+check "a directory is imported" types import/import-directory
 check_same "with its files" "$(cat shop/stock)" goods
 cd / || exit 1
 done_testing
