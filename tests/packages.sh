@@ -26,7 +26,7 @@ test_packages="$html_packages
  $pack_packages openssh-server sudo lintian debootstrap rsync vim sqlite3 patch perl nftables systemd e2fsprogs
  restic borgbackup strace subversion python3-certbot python3-lmdb clang-format clang-tidy-22 shellcheck pyflakes3 mypy curl chromium
  inotify-tools attr acl libcap2-bin postgresql mariadb-server redis-server podman crun busybox-static xfsprogs btrfs-progs
- jq etcd-server etcd-client prometheus prometheus-node-exporter
+ jq iputils-arping etcd-server etcd-client prometheus prometheus-node-exporter
  nginx locales qemu-utils qemu-system-x86 python3-tdb tdb-tools mergerfs bindfs rsyslog clang-22 libclang-rt-22-dev"
 case ${1:-} in
 --build-only) want=$packages && [ "$(id -u)" != 0 ] || want="$packages $driver_packages" ;;
