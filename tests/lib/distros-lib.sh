@@ -6,6 +6,7 @@
 #     distros_start debian12 debian13 bare      # kv1, kv2 and kv3
 #     share_build 1 DIRECTORY                   # reboots kv1 with that build directory and its sources
 #     on 1 ssh admin@kv2 sudo true
+#     add_host_name 2 second                    # kv1 can also log in to kv2 by that name
 #     reset 2                                   # a new system of the same kind, with the same host key
 #
 # The kinds:
@@ -94,6 +95,9 @@ make_key() { ssh-keygen -q -t ed25519 -N '' -C '' -f "$work/keys/$1"; }
 name_machine() {
     echo "10.0.0.$1 kv$1" >>"$work/hosts"
     make_key "kv$1" && echo "kv$1,10.0.0.$1 $(<"$work/keys/kv$1.pub")" >>"$work/keys/known_hosts"
+}
+add_host_name() {
+    echo "10.0.0.$1 $2" >>"$work/1/root/etc/hosts" && sed -i "s/^kv$1,/&$2,/" "$work/1/root/root/.ssh/known_hosts"
 }
 has_sshd() { is_up "$1" && on "$1" systemctl is-active ssh; }
 

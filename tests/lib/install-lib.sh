@@ -3,6 +3,7 @@
 #     distros_start debian12 bare debian12
 #     step "kv1 has a clone" add_clone
 #     step "it installs" installs --cluster /mnt/kv kv2 kv3      # `said` of packages-lib.sh searches the output
+#     step "the manual's command" installs_by PAGE/NAME          # a sed script may follow
 #     step "it refuses" ends_with 1 nowhere
 #     step "a new build" use_build second                        # of the same release
 #     step "it is killed" interrupt KILL "kv2 install_bundle" 0.5 kv2 kv3
@@ -29,6 +30,15 @@ add_clone() {
         copy_build "$packed"
 }
 copy_build() { cp "$1"/deb/*.deb "$built/deb" && cp "$1"/bundle/*.tar.gz "$built/bundle"; }
+
+# Makes the clone a git repository that lags one commit behind its origin. `has_pulled` looks for that commit.
+add_origin() {
+    runs env -C "$clone" sh -ec 'git init -q; git config user.name Reader; git config user.email reader@example.org
+        git commit -q --allow-empty -m first; touch pulled; git add pulled; git commit -qm second
+        git clone -q --bare . ../origin; git remote add origin ../origin; git fetch -q origin
+        git branch -qu "origin/$(git branch --show-current)"; git reset -q --hard HEAD^'
+}
+has_pulled() { test -e "$root$clone/pulled"; }
 
 # ---- other builds ----
 
@@ -73,6 +83,13 @@ ends_with() {
     [ $status = "$1" ] || { cat "$work/said" && echo "the exit status is $status, not $1" && return 1; }
 }
 installs() { ends_with 0 "$@" && said "Release $version is installed."; }
+# types_in_clone NAME [SED_SCRIPT]: runs an example of the manual in the clone.
+types_in_clone() {
+    local commands
+    commands=$(example "$1") &&
+        runs env -C "$clone" timeout 900 "${before_install[@]}" bash -ec "$(sed "${2:-}" <<<"$commands")"
+}
+installs_by() { types_in_clone "$@" && said "Release $version is installed."; }
 # refuses ARGUMENT…
 refuses() {
     all changes_of >"$work/before" && ends_with 1 "$@" && said "nothing was changed" &&

@@ -8,6 +8,8 @@
 #     step "what is done" COMMAND…              # prints how long it took; ends the test if it fails
 #     types_example 2 PAGE/NAME                 # runs that example of the manual on machine 2 (examples-lib.sh)
 #     types_line 2 PAGE/NAME /etc/default       # runs only its line that contains the text
+#     save_example 2 PAGE/NAME /etc/file        # writes the example to that file of the machine
+#     init_and_connect                          # a cluster of all machines at /mnt/kv
 #     halt 2; power_on 2                        # a power cut, and a boot
 #     reinstall 2                               # it boots with a new system, and with the programs of install_build
 #     clone 1 2                                 # switches both off, and gives 2 a copy of the disk of 1
@@ -176,6 +178,8 @@ types_line() {
     local command
     command=$(example_line "$2" "$3") && on "$1" bash -ec "$(sed "${4:-}" <<<"$command")"
 }
+# save_example MACHINE NAME FILE
+save_example() { example "$2" >"$work/$1/root$3"; }
 install_on() {
     tar -C "$work/installed" -c . | tar -C "$work/$1/root" -x --keep-directory-symlink --no-overwrite-dir &&
         on "$1" systemctl daemon-reload
@@ -184,6 +188,18 @@ install_on() {
 install_build() { env -u MAKEFLAGS make -s -C "$1" install DESTDIR="$work/installed" >/dev/null && all install_on; }
 # copy_key MACHINE: copies the key of machine 1, as `scp -pr /etc/rgkvfs HOST:/etc/` would.
 copy_key() { cp -a "$work/1/root/etc/rgkvfs" "$work/$1/root/etc/"; }
+
+# Few shards and little memory keep an idle node cheap.
+use_small_node() { echo 'RGKVD_OPTIONS="--memory-bytes 64M --shards 16"' >"$work/$1/root/etc/default/rgkvd"; }
+# init_and_connect [N]: the first N machines, or all, form a cluster by the commands of rgkv-setup(7).
+init_and_connect() {
+    local i token
+    use_small_node 1 && token=$(types_example 1 setup/setting-up-with-1 | grep -o 'rgkv1-[^ ]*') || return 1
+    for ((i = 2; i <= ${1:-$n_machines}; i++)); do
+        use_small_node $i && types_example $i setup/setting-up-with-2 "s/TOKEN/$token/" >/dev/null || return 1
+    done
+    wait_until 120 is_sound 1
+}
 
 machines_start() {
     n_machines=${1:-3}

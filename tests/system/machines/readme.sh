@@ -46,14 +46,11 @@ after_containers_and_virtual_machines() {
 
 # ---- the reader's machines ----
 
-name_hosts() {
-    printf '%s\n' "10.0.0.2 second" "10.0.0.3 third" >>"$root/etc/hosts"
-    sed -i 's/^kv2,/second,/; s/^kv3,/third,/' "$root/root/.ssh/known_hosts"
-}
 add_docker() { make_images && docker_prepare 1; }
 
 distros_start debian12 debian12 debian12
-name_hosts
+add_host_name 2 second
+add_host_name 3 third
 rm -rf "$root/root/.rgkvfs-playground" # This system may have one.
 step "kv1 has a clone" add_clone
 cp "$build"/rgkv{d,fs} "$built"
