@@ -1,31 +1,25 @@
 #!/bin/bash
-# Runs the commands of "Upgrading by hand" on three systems with systemd. They run release 0.16.0 as its
-# manual describes. They are upgraded one by one, by `make install` and by packages, while appends run on a mount; one
-# is rolled back on the way. Then the mounts are upgraded, and the cluster gets keys.
+# Runs "Upgrading by hand" of rgkv-upgrade(7) on three systems with systemd and release 0.16.0. They are upgraded one by
+# one, by `make install` and by packages, while appends run on a mount; one is rolled back on the way.
+# Then the mounts are upgraded, and the cluster gets keys.
 #
-#   tests/tools/machines-upgrade.sh DIRECTORY      where `make deb` put the packages, in a build directory; as root
-#
-# The old release: RGKVFS_OLD names a build of it; with RGKVFS_FULL=1 it is built from the git history.
+# RGKVFS_OLD names another directory with the build of 0.16.0.
 set -euo pipefail
-packages=$(realpath "${1:?the directory of the packages is missing: make deb}")
-. "$(dirname "$0")/../lib/machines-lib.sh"
-for file in "$packages"/rgkvd_*.deb "$packages"/rgkvfs_*.deb "$packages/../Makefile"; do
-    [ -e "$file" ] || skip "there is no $file"
-done
-old=${RGKVFS_OLD:-}
-[ -n "$old" ] || [ -n "${RGKVFS_FULL:-}" ] || skip "RGKVFS_OLD does not name a build of the old release"
-if [ -z "$old" ]; then
-    old=$work/build
-    step "release 0.16.0 is built" sh "$source/tests/tools/build-release.sh" 0.16.0 "$old"
-fi
-step "and installed in a directory" make -s -C "$old" install DESTDIR="$work/old" >/dev/null 2>&1
-machines_start
+. "$(dirname "$0")/../lib/install-lib.sh"
+old=${RGKVFS_OLD:-$build/releases/0.16.0}
+[ -n "${RGKVFS_OLD:-}" ] || step "release 0.16.0 is built" env -u MAKEFLAGS make -s -C "$build" releases/0.16.0/rgkvfs
+stage_old() { env -u MAKEFLAGS make -s -C "$old" install DESTDIR="$work/old" >/dev/null; }
+step "release 0.16.0 is installed in a directory" stage_old
+step "the packages are built" pack
+distros_start debian12 debian12 debian12
+step "kv1 has the build directory" share_build 1 "$build"
 
 # ---- three machines with release 0.16.0 ----
 
 all_old=10.0.0.1:7400,10.0.0.2:7400,10.0.0.3:7400
 install_old() { # what `make install && systemctl daemon-reload` does there
-    tar -C "$work/old" -c . | tar -C "$work/$1/root" -x --keep-directory-symlink && on "$1" systemctl daemon-reload
+    tar -C "$work/old" -c . | tar -C "$work/$1/root" -x --keep-directory-symlink --no-overwrite-dir &&
+        on "$1" systemctl daemon-reload
 }
 begin_old() {
     install_old "$1" || return 1
@@ -53,35 +47,33 @@ load=$!
 
 behind=$(example upgrade/upgrading-by-hand-2)
 caught_up() { [ -z "$(on "$1" sh -c "$behind" 2>&1)" ]; }
-runs() { [[ $(on "$1" grep "^10.0.0.$1:" /mnt/kv/.ctrl/nodes) == *" version=$2 "* ]]; }
+runs_release() { [[ $(on "$1" grep "^10.0.0.$1:" /mnt/kv/.ctrl/nodes) == *" version=$2 "* ]]; }
 restart() {
     types_line "$1" upgrade/upgrading-by-hand-1 'systemctl restart rgkvd' &&
-        wait_until 30 runs "$1" "$2" && wait_until 30 caught_up "$1"
+        wait_until 30 runs_release "$1" "$2" && wait_until 30 caught_up "$1"
 }
-new=$(on 1 "$packages/../rgkvd" --version)
-new=${new##* }
 by_make() {
-    mkdir -p "$work/$1/root/.build" && ln -sfn "$packages/.." "$work/$1/root/.build/quickstart"
+    mkdir -p "$work/$1/root/.build" && ln -sfn "$build" "$work/$1/root/.build/quickstart"
     types_line "$1" upgrade/upgrading-by-hand-1 'make -C .build/quickstart install' >/dev/null 2>&1
 }
 by_package() { # It also runs the clean-up command that the package prints.
-    cp "$packages"/*.deb "$work/$1/root/"
+    cp "$packed"/deb/*.deb "$work/$1/root/"
     types_line "$1" upgrade/upgrading-by-hand-1 'dpkg -i' 's/.*# or: //' </dev/null >"$work/$1/dpkg" 2>&1 ||
         { cat "$work/$1/dpkg"; return 1; }
     on "$1" sh -ec "$(grep '^  xargs rm ' "$work/$1/dpkg")"
 }
 step "make install on the first machine" by_make 1
-step "its node runs $new" restart 1 "$new"
+step "its node runs $version" restart 1 "$version"
 go_back() { on "$1" make -C /.build/quickstart uninstall >/dev/null && install_old "$1"; }
 step "it goes back" go_back 1
 step "and runs 0.16.0" restart 1 0.16.0
 step "make install once more" by_make 1
-step "and runs $new again" restart 1 "$new"
+step "and runs $version again" restart 1 "$version"
 step "packages on the second" by_package 2
-step "its node runs $new" restart 2 "$new"
+step "its node runs $version" restart 2 "$version"
 step "packages on the third" by_package 3
-step "its node runs $new" restart 3 "$new"
-upgraded() { on 1 rgkvfs status --verbose /mnt/kv | grep -x "release $new on 3 nodes" >/dev/null; }
+step "its node runs $version" restart 3 "$version"
+upgraded() { on 1 rgkvfs status --verbose /mnt/kv | grep -x "release $version on 3 nodes" >/dev/null; }
 step "status says so" wait_until 30 upgraded
 
 no_append_was_missed() {
@@ -92,19 +84,23 @@ no_append_was_missed() {
 }
 step "no append failed or was lost" no_append_was_missed
 upgrade_mount() {
-    types_example "$1" upgrade/upgrading-by-hand-3 && on "$1" grep -q " $new" /mnt/kv/.ctrl/version &&
+    types_example "$1" upgrade/upgrading-by-hand-3 && on "$1" grep -q " $version" /mnt/kv/.ctrl/version &&
         on "$1" grep -q hello /mnt/kv/greeting
 }
 step "the mounts are upgraded in place" all upgrade_mount
 mount_again() {
-    types_example "$1" upgrade/upgrading-by-hand-4 && [ "$(on "$1" cat /mnt/kv/greeting)" = hello ]
+    local before
+    before=$(mount_of "$1") && types_example "$1" upgrade/upgrading-by-hand-4 && [ "$(mount_of "$1")" != "$before" ] &&
+        reads_greeting "$1"
 }
-step "and can be mounted again" all mount_again
+step "the unit's reload upgrades a mount, too" types_example 1 upgrade/upgrading-by-hand-3 's/.*: //'
+step "as its journal says" wait_until 20 on 1 sh -c 'journalctl -u rgkvfs@mnt-kv | grep "upgraded from"'
+step "the mounts can be restarted" all mount_again
 
 # ---- rgkv-security(7), "Give a cluster a secret" ----
 
 options() { # I SED-COMMAND: edits the node's options, and restarts the node
-    sed -i "$2" "$work/$1/root/etc/default/rgkvd" && restart "$1" "$new"
+    sed -i "$2" "$work/$1/root/etc/default/rgkvd" && restart "$1" "$version"
 }
 step "the first node makes a key" options 1 's,--insecure,& --key /etc/rgkvfs/new,'
 for i in 2 3; do
