@@ -2,6 +2,7 @@
 # rgkvfs verify finds a flipped byte in a follower's table and in the leader's, and rows that differ although their
 # checksums are right. rgkvfs repair mends each. A program appends all the time.
 . "${top_srcdir:-.}/tests/lib/fault-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 240
 
 nodes_start 3
@@ -15,6 +16,8 @@ echo "the canary sings" >"$kv/data/canary"
 
 # run COMMAND [WORD…]: sets $out and $code.
 run() { out=$(timeout 100 "$rgkvfs" "$@" "$kv" 2>&1); code=$?; }
+# types EXAMPLE TEXT: the same for the example's line with that text. The directory selects the mount.
+types() { out=$(cd "$kv" && run_example_line "$1" "$2" 2>&1); code=$?; }
 ended_with() { same "$code" "$1" && grep -q -- "$2" <<<"$out" || { echo "$out"; return 1; }; }
 table_of() { echo "$work/node$1"/replicas/101-*/table.*; }
 a_follower() { echo $(($(leader_of 101) % 3 + 1)); }
@@ -38,15 +41,17 @@ P
 }
 
 repairs() {
-    run repair
+    types damage/repair-copy repair
     check "$1: one command repairs it" ended_with 0 "has been replaced"
     run verify
     check "$1: then all agree" ended_with 0 "agree"
     check "$1: and the cluster is sound" wait_until 30 is_sound
 }
 
-run verify
+types verify/running-scrub "as fast as"
 check "equal replicas agree" ended_with 0 "all replicas of 16 shards agree"
+types verify/running-scrub 20M
+check "also at a given rate" ended_with 0 "agree, and their checksums are right$"
 check "status has the last result" status_has "^verify  all replicas agreed at 20"
 check "so have the metrics" grep -qx 'rgkv_verify_result{result="agree"} 1' "$kv/.ctrl/metrics"
 run repair
@@ -58,7 +63,7 @@ echo "start 64K" >"$kv/.ctrl/verify"
 check "a slow run shows its progress" \
     wait_until 20 grep -Eq '^running .* done_bytes=[1-9][0-9]* total_bytes=3[0-9]{6} .*left_us=' "$kv/.ctrl/verify"
 check "in status too" status_has "^verify  running, .* of .* left"
-echo stop >"$kv/.ctrl/verify"
+must run_example verify/watching-stopping-scrub "s,/mnt/kv,$kv,"
 check "and can be stopped" grep -q "^idle .* result=stopped" "$kv/.ctrl/verify"
 run verify fast
 check "a wrong rate is explained" ended_with 3 "like 20M"
