@@ -1,27 +1,34 @@
 #!/bin/bash
 # Runs the recipes of the manual that need other programs, on three systems with systemd.
-# It installs Caddy and cryptsetup there.
+# It installs Caddy, cryptsetup, ufw and firewalld there.
 set -euo pipefail
 build=$(realpath "${top_builddir:-.build/dev}")
 if [ -z "${RGKVFS_DEBS:-}" ] && [ "$(id -u)" = 0 ]; then # The machines cannot download.
     RGKVFS_DEBS=$(mktemp -d)
     export RGKVFS_DEBS
     trap 'rm -rf "$RGKVFS_DEBS"' EXIT
-    apt-get install -qq -y --download-only --no-install-recommends -o Debug::NoLocking=1 -o APT::Sandbox::User=root \
-        -o "Dir::Cache::archives=$RGKVFS_DEBS" caddy cryptsetup-bin openssl
+    download() {
+        mkdir "$RGKVFS_DEBS/$1"
+        apt-get install -qq -y --download-only --no-install-recommends -o Debug::NoLocking=1 \
+            -o APT::Sandbox::User=root -o "Dir::Cache::archives=$RGKVFS_DEBS/$1" "$@"
+    }
+    download caddy cryptsetup-bin openssl
+    download ufw
+    download firewalld
     bash "$0"
     exit
 fi
-. "$(dirname "$0")/../lib/machines-lib.sh"
+. "$(dirname "$0")/../lib/distros-lib.sh"
 . "$(dirname "$0")/../lib/podman-lib.sh"
-machines_start
+distros_start debian12 debian12 debian12
 step "make install" install_build "$build"
+# install_packages DIRECTORY MACHINE
 install_packages() {
-    cp -r "$RGKVFS_DEBS" "$work/$1/root/root/debs"
-    on "$1" find /root/debs -name '*.deb' -exec dpkg --no-triggers -i {} + >"$work/dpkg" 2>&1 ||
+    cp -r "$RGKVFS_DEBS/$1" "$work/$2/root/root/"
+    on "$2" find "/root/$1" -name '*.deb' -exec dpkg --no-triggers -i {} + >"$work/dpkg" 2>&1 ||
         { tail "$work/dpkg"; return 1; }
 }
-step "the programs are installed" all install_packages
+step "the programs are installed" all install_packages caddy
 
 # ---- from one node to three ----
 
@@ -33,7 +40,8 @@ step "a cluster of one node" on 1 sh -ec '
 sum=$(on 1 cksum /mnt/kv/large)
 on 1 sh -ec 'n=0; until [ -e /run/grown ]; do echo $((n += 1)) >>/mnt/kv/count; sleep 0.02; done' &
 appender=$!
-for i in 2 3; do copy_key $i && step "node $i starts" types_example $i groups/from-one-node-2; done
+step "the secret is copied" types_example 1 groups/from-one-node-1
+for i in 2 3; do step "node $i starts" types_example $i groups/from-one-node-2; done
 step "they become members" types_example 1 groups/from-one-node-3
 on 1 touch /run/grown
 step "a program that appended meanwhile saw no error" wait $appender
@@ -95,6 +103,36 @@ step "alone, a machine waits for its mount" wait_until 120 mount_waits
 boot 2 && boot 3
 step "with the others, its container gets the volume" wait_until 120 has_lines 1 app /data/log "hello hello"
 step "and Caddy its certificates" wait_until 120 same_certificate one.test
+
+# ---- firewalls ----
+
+# connects_to MACHINE: the next machine opens a new connection to its node.
+connects_to() { on $(($1 % 3 + 1)) timeout 3 bash -c ": </dev/tcp/10.0.0.$1/7400"; }
+is_closed() { ! connects_to "$1"; }
+# ufw would change the settings of this system's kernel.
+start_ufw() {
+    install_packages ufw 1 && on 1 sh -ec 'sed -i /^IPT_SYSCTL=/d /etc/default/ufw; ufw --force enable'
+}
+start_firewalld() {
+    install_packages firewalld 2 && on 2 sh -ec 'systemctl reload dbus; systemctl start firewalld; firewall-cmd --state'
+}
+start_nft() {
+    on 3 nft 'add table inet filter; add chain inet filter input { type filter hook input priority 0; }
+        add rule inet filter input iif lo accept; add rule inet filter input ct state established,related accept
+        add rule inet filter input drop'
+}
+# opens_port MACHINE FIREWALL COMMAND
+opens_port() {
+    step "machine $1 is reachable" wait_until 60 connects_to "$1"
+    step "it starts $2" "start_$2"
+    step "which closes the port" wait_until 30 is_closed "$1"
+    step "the manual's line for $2" types_line "$1" install/firewalls "$3"
+    step "opens it" wait_until 30 connects_to "$1"
+}
+opens_port 1 ufw ufw
+opens_port 2 firewalld firewall-cmd
+opens_port 3 nft "nft insert"
+step "the cluster is healthy behind the three firewalls" wait_until 120 is_sound 1
 
 # ---- LUKS, as far as it goes without device-mapper ----
 

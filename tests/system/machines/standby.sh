@@ -16,7 +16,7 @@ unit() {
 }
 
 echo 'RGKVD_OPTIONS="--memory-bytes 64M --shards 16"' | tee "$work"/{1,2}/root/etc/default/rgkvd >/dev/null
-step "a cluster" installs "${setup[@]}"
+step "a cluster" installs_by install/intro 's/second third/kv2/'
 
 # ---- the recipes ----
 
@@ -88,7 +88,9 @@ all_run() {
 before=$(standby_pids 2)
 step "a program that cannot take over is refused" returns 2 'rgkvfs upgrade --program /bin/true /srv/db'
 step "the clone gets another build" use_build second
-step "the upgrade" installs kv2
+step "and an origin" add_origin
+step "the upgrade" installs_by upgrade/intro 's/second third/kv2/'
+step "has pulled the sources" has_pulled
 for place in db nas; do step "names the standby at /srv/$place" said "/srv/$place: upgraded from"; done
 step "the standbys run the new build" all_run second 2
 step "in the same processes" test "$(standby_pids 2)" = "$before"
