@@ -3,6 +3,7 @@
 # each of two groups on node 4, and dies. Both histories know group 102, but only node 1's history knows group 103.
 # Nodes 2 and 3 miss all that, and write to the same shards. Then node 2 is recovered while node 4 is reachable.
 . "${top_srcdir:-.}/tests/lib/recover-lib.sh" || exit 1
+. "$top_srcdir/tests/lib/run-examples-lib.sh" || exit 1
 limit 300
 nodes_start 4 3 8
 mount_start a timeout=60 && join_group 101 1 2 3 && join_group 102 4 || exit 1
@@ -54,7 +55,7 @@ for g in 102 103; do
 done
 
 node_kill 4 TERM
-check "the copies are exported" "$rgkvfs" recover --data "$work/node4" --export "$work/stores" --all
+check "the copies are exported" run_example quorum/shard-rival-1 "s,/srv/old,$work/stores --data $work/node4,"
 node_again 4
 for g in 102 103; do
     must mkdir "$work/old$g"
@@ -69,7 +70,7 @@ number() { "$rgkvfs" status "$m" | grep -o 'echo discard [0-9]*' | cut -d ' ' -f
 check "the rivals outlast a restart" wait_until 60 number
 check "the usual acknowledgement does not delete them" is_refused recovery
 check "nor does another number" is_refused discard 1
-check "the user discards them" acknowledge discard "$(cat "$work/number")"
+check "the user discards them" run_example quorum/shard-rival-2 "s,/mnt/kv,$m,; s/NUMBER/$(<"$work/number")/"
 for g in 102 103; do
     check "the shard can move to group $g" move "${dir[$g]}" $g
     check "with the survivor's files" test -e "$m/${dir[$g]}/second" -a ! -e "$m/${dir[$g]}/first"
