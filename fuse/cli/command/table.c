@@ -393,7 +393,7 @@ const struct command commands[] = {
         .details = "It checks all keys before it stores any. Each key is stored atomically, but the\n"
                    "import as a whole is not. Without FILE it reads its standard input.\n\n"
                    "  --overwrite replace the keys that exist\n\n"
-                   "  etcdctl get --prefix / -w json | rgkvfs import /mnt/kv/app\n" HELP_STATUS(
+                   "  etcdctl get --prefix \"\" -w json | rgkvfs import /mnt/kv/app\n" HELP_STATUS(
                        "somebody else has created a key meanwhile"),
         .syntax = SYNTAX_RAW,
         .own_operands = true,
