@@ -35,7 +35,7 @@ pack_floor_release() {
 }
 on_each() { local i; for i in $1; do on "$i" "${@:2}" || return 1; done; }
 stop_mounts() { on_each "$*" systemctl stop rgkvfs@mnt-kv; }
-format_of() { on "$1" od -An -tu1 -j29 -N1 /var/lib/rgkv/manifest | tr -d " "; }
+format_of() { types_example "$1" one-stop/which-format-cluster | tr -d " "; }
 is_raised() { [ "$(format_of "$1")" -ge 39 ]; }
 nodes_of() { on_each "$*" systemctl show -P InvocationID rgkvd; }
 has_version() { [[ $(on "$1" "/proc/$(on "$1" systemctl show -P MainPID "$2")/exe" --version) == *" $version" ]]; }
@@ -114,7 +114,10 @@ dead_machine() {
     step "without consent nothing changes" is_refused kv2 kv4
     step "the installer explains" eval 'said "nobody can read or write" && said "no way back" && said "with --yes"'
     answers=(y)
-    step "with consent it upgrades, although kv3 is dead" on_terminal sh fuse/install.sh kv2 kv4
+    step "the clone has an origin" add_origin
+    step "with consent it upgrades, although kv3 is dead" \
+        on_terminal bash -ec "$(example one-stop/one-stop-with | sed 's/second third/kv2 kv4/')"
+    step "after it has pulled the sources" has_pulled
     for i in 1 2; do step "kv$i is upgraded, and has its mount again" is_upgraded $i; done
     step "so has the client" eval 'has_version 4 rgkvfs@mnt-kv && reads_greeting 4'
     step "fstab is mounted as at a boot" on 1 test -e /srv/fstab/greeting -a ! -e /srv/rarely
@@ -129,23 +132,36 @@ dead_machine() {
     step "the cluster is healthy" gets_three_voters
 }
 
+# types_on_each MACHINES NAME
+types_on_each() { local i; for i in $1; do types_example "$i" "$2" || return 1; done; }
+# The example ends with findmnt, which prints nothing if no mount is left. Some of its versions then exit with 1.
+stops_all_mounts() {
+    local status=0
+    types_example "$1" one-stop/one-stop-by-1 >"$work/said" 2>&1 || status=$?
+    ! grep . "$work/said" && [ $status -le 1 ] && ! on "$1" grep fuse.rgkvfs /proc/mounts
+}
+# kv1 installs the packages, kv2 the bundle, and kv3 runs `make install`.
 by_hand() {
     local i
     start
+    step "kv3 has the build directory" share_build 3 "$build"
+    mkdir "$work/3/root/.build" && ln -s "$build" "$work/3/root/.build/quickstart"
+    step "and is back" gets_three_voters
     for i in 1 2 3; do offer_files $i; done
-    step "the mounts are stopped" stop_mounts 1 2 3 4
+    step "the mounts are stopped" all stops_all_mounts
     answers=(no)
     step "the answer no changes nothing" changes_nothing on_terminal sh -c '! sh fuse/install.sh kv2 kv3'
-    on 1 touch /var/lib/rgkv/upgrade-agreed
+    types_example 1 one-stop/one-stop-by-3
     step "the packages refuse while the node runs" eval 'packages_refuse 1 && said "still runs"'
-    on_each "1 2 3" systemctl stop rgkvd
+    types_on_each "1 2 3" one-stop/one-stop-by-2
     step "and without the file" eval 'packages_refuse 3 && said "touch /var/lib/rgkv/upgrade-agreed"'
-    on_each "2 3" touch /var/lib/rgkv/upgrade-agreed
-    step "then they are installed" quietly on_each "1 3" sh -c 'dpkg -i /debs/*.deb'
+    types_on_each "2 3" one-stop/one-stop-by-3
+    step "then they are installed" quietly types_line 1 one-stop/one-stop-by-4 dpkg 's,.*# or:,cd /debs;,'
     step "and so is the bundle" quietly on 2 sh /bundle/bundle.sh install
     for i in 1 2 3; do step "kv$i is not raised yet" eval "! is_raised $i"; done
-    step "the nodes start" on_each "1 2 3" systemctl start rgkvd
-    step "and the mounts" on_each "1 2 3" systemctl start rgkvfs@mnt-kv
+    for i in 1 2; do step "the node of kv$i starts" types_line $i one-stop/one-stop-by-4 "start rgkvd"; done
+    step "kv3 installs its build, and starts its node" quietly types_example 3 one-stop/one-stop-by-4
+    step "the mounts start" types_on_each "1 2 3" one-stop/one-stop-by-5
     for i in 1 2 3; do step "kv$i is upgraded" is_upgraded $i; done
 }
 
@@ -209,11 +225,26 @@ old_format() {
     step "no write has failed" writers_end_well
 }
 
+# The clone gets the commit of 0.16.0. That release's installer finds a finished build, as in add_clone.
+prepare_floor_release() {
+    local commit finished=$root/root/finished
+    commit=$(git -C "$source" rev-parse "$(sed -n 's/^0\.16\.0 //p' "$source/tests/releases/commits")") &&
+        git init -q -b main "$root$clone" && git -C "$root$clone" fetch -q --depth 1 "$source" "$commit" &&
+        git -C "$root$clone" update-ref refs/heads/main "$commit" &&
+        install -Dt "$finished/deb" "$old_packages"/0.16.0/*.deb && touch "$finished"/{Makefile,deb/made}
+}
+installs_floor_release() {
+    local before_install=(env RGKVFS_BUILD=/root/finished)
+    types_in_clone one-stop/rolling-through-previous 's/second third/kv2 kv3/' && said "Release 0.16.0 is installed."
+}
 rolling() {
     local before i
     pack_floor_release
     start
-    for i in 1 2 3; do step "kv$i gets 0.16.0" install_old 0.16.0 $i; done
+    step "the clone has the history" prepare_floor_release
+    sed -i 's/^ID=.*/ID=debian/' "$work/2/root/usr/lib/os-release" # There is no bundle of 0.16.0.
+    step "the installer of 0.16.0 upgrades the three nodes" installs_floor_release
+    sed -i 's/^ID=.*/ID=other/' "$work/2/root/usr/lib/os-release"
     for i in 1 2 3; do step "kv$i has its format" wait_until 60 is_raised $i; done
     step "the installer refuses" is_refused kv2 kv3
     step "only for the client's mount" \
