@@ -8,7 +8,14 @@ set -euo pipefail
 
 # ---- the installer ----
 
-has_checksums() { runs make -s -C "$build" bundles && runs env -C "$build/bundle" sha256sum -c SHA256SUMS; }
+# in_sources COMMAND…: the command's example runs in the real sources, and with the real Makefile.
+in_sources() {
+    local clone=$source before_install=(env "RGKVFS_BUILD=$build")
+    "$@"
+}
+has_both_bundles() {
+    runs env -C "$build/bundle" sha256sum -c SHA256SUMS && said x86_64.tar.gz && said aarch64.tar.gz
+}
 # Forces another cross build, which will use the cached package lists, because kv1 has no network.
 forget_cross_build() { on 1 rm -f "$build/cross/made" "$build/bundle/rgkvfs-$version-aarch64.tar.gz"; }
 # shellcheck disable=SC2016 # The machine's shell expands it.
@@ -77,9 +84,13 @@ rebuilds() {
 }
 
 pi_start 2048
-step "make bundles" has_checksums
+on 1 rm -f "$build/bundle/SHA256SUMS"
+step "the bundles are built" in_sources types_in_clone setup/building-bundles-elsewhere-1
+step "with their checksums" has_both_bundles
 forget_cross_build
-step "the installer cross-builds, and sets up all three" installs_on_all
+step "the installer cross-builds, and sets up all three" \
+    in_sources installs_by install/raspberry-pi-another 's,second,--data /srv/rgkv kv2,'
+step "the cluster has three voters" gets_three_voters
 step "the Pi runs the bundle, and has no compiler" pi_runs_bundle
 step "a second cross build is the same, so nothing restarts" restarts_nothing
 
