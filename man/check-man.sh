@@ -22,7 +22,8 @@ for source in man/*.md; do
     sh man/make-page.sh "$source" >"$page"
     man --warnings -E UTF-8 -l "$page" >"$work/text" 2>"$work/warnings"
     [ ! -s "$work/warnings" ] || complain "$source: $(cat "$work/warnings")"
-    ! grep -E '\]\(|\.[1-8]\.md|```|\*\*|<!--|^ *: [A-Z]' "$work/text" || complain "$source: markup is left in these lines"
+    ! grep -E '\]\(|\.[1-8]\.md|```|\*\*|<!--|^ *: [A-Z]' "$work/text" ||
+        complain "$source: markup is left in these lines"
     lexgrog "$page" | grep -qF "\"${name%.*} - " || complain "$source: the first line is not '# NAME(SECTION): what'"
     grep -qw "man/$name" man/module.am || complain "man/module.am does not list $name"
     [ "$source" = man/README.md ] || grep -q "^| .*($name.md)" man/README.md || complain "the index does not list $name"

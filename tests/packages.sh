@@ -1,7 +1,8 @@
 #!/bin/sh
 # Installs what building and testing needs (Debian, Ubuntu; as root); does nothing if all of it is there. Elsewhere it says what is needed.
 #
-#   tests/packages.sh [--build-only | --pack | --cross | --basic | --html | --vm | --guests | --nfs | --samba | --file-systems | --arm64]
+#   tests/packages.sh [--build-only | --pack | --cross | --basic | --html | --vm | --guests | --nfs
+#                      | --samba | --file-systems | --arm64]
 #
 # --build-only is for building, --pack also for packing, --cross also for the other processor's bundle, and --basic for
 # building and the quick tests. --vm has only what tests/vm.sh needs, and --arm64 what the tests on arm64 need.

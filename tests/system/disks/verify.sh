@@ -27,7 +27,7 @@ status_has() { grep -q -- "$1" "$kv/.ctrl/details"; }
 # A node writes its table's files when it stops.
 restart() { node_kill "$1" TERM && "${@:2}" && node_again "$1" && wait_until 30 is_sound; }
 
-# The node keeps running, and its caches keep the good block.
+# Damages a table file of the node, and prints its path. The node keeps running, and its caches keep the good block.
 flip_a_byte() {
     python3 - "$(table_of "$1")" <<'P'
 import glob, os, sys
@@ -37,7 +37,18 @@ with open(path, "r+b") as table:
     byte = table.read(1)[0]
     table.seek(-1, os.SEEK_CUR)
     table.write(bytes([byte ^ 1]))
+print(path)
 P
+}
+
+# Runs verify on a node with a damaged table file. A compaction that has already read the good block may replace that
+# file before the scrub sees it. No damage is left then, so the new file is damaged instead.
+verify_with_damage() {
+    local file
+    while file=$(flip_a_byte "$1") || die "no table file"; do
+        run verify
+        [ "$code" = 0 ] && [ ! -e "$file" ] || return 0
+    done
 }
 
 repairs() {
@@ -69,8 +80,7 @@ run verify fast
 check "a wrong rate is explained" ended_with 3 "like 20M"
 
 follower=$(a_follower)
-flip_a_byte "$follower"
-run verify
+verify_with_damage "$follower"
 check "a follower's flipped byte is found" ended_with 1 "on ${node_addr[$follower]} has damaged files"
 check "its log names the file" said "$follower" ".sst"
 check "status says what to type" status_has "rgkvfs repair"
@@ -80,8 +90,7 @@ repairs "a follower's flipped byte"
 
 leader=$(leader_of 101)
 must cmp "$work/large" "$kv/data/large"
-flip_a_byte "$leader"
-run verify
+verify_with_damage "$leader"
 check "the leader's flipped byte is found" ended_with 1 "on ${node_addr[$leader]} has damaged files"
 check "the leader hands over" wait_until 20 another_leads "$leader"
 repairs "the leader's flipped byte"
