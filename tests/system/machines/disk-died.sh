@@ -25,7 +25,6 @@ new_token() { token=$(types_line 3 recovery/disk-died-3 'rgkvfs token'); }
 identity() { on "$1" cksum /var/lib/rgkv/key; }
 has_three_voters() { is_sound 3 && [ "$(on 3 grep -c ' role=voter state=up ' /mnt/kv/.ctrl/machines)" = 3 ]; }
 stores_note() { on "$1" grep -rqF a-note-to-keep "$2"; }
-status_says() { on 3 rgkvfs status | grep -F "$1"; }
 
 machines_start 3
 step "make install" install_build "$build"
@@ -94,7 +93,13 @@ are_replaced() {
 before=$(member_ids)
 step "healing is turned off, or it would repair at once" on 3 rgkvfs heal off
 step "the logs are moved away" types_example 2 releases/replacing-copies-after '/^rgkvfs repair/d'
-step "the status names the damage" wait_until 60 status_says damaged
-step "the repair" types_line 2 releases/replacing-copies-after 'rgkvfs repair'
+# The node has two copies, and the cluster may find the damage of each at another time. A repair exits with 1 if it
+# leaves the other copy damaged.
+advises_repair() { [[ $(on 3 rgkvfs status) = *$'\n    rgkvfs repair\n'* ]]; }
+repairs() { types_line 2 releases/replacing-copies-after 'rgkvfs repair' || [ $? = 1 ]; }
+step "the status advises a repair" wait_until 60 advises_repair
+step "the repair" repairs
+step "it replaces both copies, or is advised again" wait_until 120 eval 'are_replaced || advises_repair'
+are_replaced || step "the second repair" repairs
 step "both copies are new" wait_until 120 are_replaced
 step "and have the files" stores_note 2 /srv/rgkv/replicas
