@@ -13,7 +13,7 @@ step "make install" install_build "$build"
 admin=1 # This machine has the secret and a mount.
 
 # run I ARGUMENT…: rgkvfs on that machine. The output is also in $work/said.
-run() { on "$1" timeout 180 rgkvfs "${@:2}" </dev/null 2>&1 | tee "$work/said"; }
+run() { on "$1" timeout 180 rgkvfs "${@:2}" <<<"${token:-}" 2>&1 | tee "$work/said"; }
 said() { grep -qE "$1" "$work/said"; }
 refuses() { ! run "$@"; }
 # The same after attempts that are killed. Their times grow, because each attempt continues the one before.
@@ -43,9 +43,15 @@ voters() {
 
 # ---- three commands ----
 
-arguments_of() { example "$1" | sed 's/rgkvfs //; s/ <<<.*//'; }
-# shellcheck disable=SC2046 # the words of the command
-types_manual() { interrupted "$1" $(arguments_of "$2") <<<"${token:-}"; }
+# types_manual MACHINE NAME [TEXT [SED_SCRIPT]]: interrupts and runs the example's line with that text, and gives it
+# $token on the standard input.
+types_manual() {
+    local line words
+    line=$(example_line "$2" "${3:-rgkvfs}") || return 1
+    read -ra words < <(sed "s/^rgkvfs //; s/ <<<.*//; s/#.*//; ${4:-}" <<<"$line")
+    interrupted "$1" "${words[@]}"
+}
+new_token() { token=$(types_line $admin recovery/machine-died-2 'rgkvfs token'); }
 step "a private store with a file" on 1 sh -ec 'mkdir -p /mnt/kv; rgkvfs /mnt/kv; echo hello >/mnt/kv/greeting'
 step "init" types_manual 1 setup/setting-up-with-1
 token=$(grep -om 1 'rgkv1-[^ ]*' "$work/said")
@@ -79,11 +85,12 @@ voters 2 11 13
 step "the third is installed anew" reinstall 3
 step "it connects" connect 3
 voters 2 11 13
-step "a fourth machine connects" connect 4
+new_token
+step "a fourth machine connects" types_manual 4 recovery/machine-died-2 connect
 step "it is a spare" eventually has_role spare 4
 step "the first machine dies" halt 1
 step "status names the command" eventually status_says "rgkvfs replace 10.0.0.11[^ ]* 10.0.0.4"
-step "replace" interrupted 2 replace kv1 kv4
+step "replace" types_manual 2 recovery/machine-died-2 replace s/10.0.0.3/kv1/
 voters 2 4 13
 
 # ---- a clone, which then heals the cluster ----
@@ -94,7 +101,7 @@ step "the original boots" power_on 4
 voters 2 4 13
 step "the clone boots" power_on 5
 step "status names it" eventually status_says "10.0.0.5:7400 had the same identity"
-step "it connects as a new machine" connect 5 --fresh
+step "it connects as a new machine" types_manual 5 recovery/machine-cloned
 step "and is a spare" eventually has_role spare 5
 step "healing is made quick" interrupted 2 heal 20s
 step "the third machine dies" halt 3
@@ -107,7 +114,7 @@ step "as a spare" eventually has_role spare 13
 
 step "the replaced machine returns" power_on 1
 step "it connects as a new machine" connect 1 --fresh
-step "five copies" interrupted 2 copies 5
+step "five copies" types_manual 2 machines/copies
 voters 2 4 5 11 13
 admin=4
 step "three copies" interrupted 4 copies 3
