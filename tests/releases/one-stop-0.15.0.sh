@@ -79,7 +79,8 @@ add_obstacles() {
 }
 remove_obstacles() {
     on 2 systemctl stop holder standby &&
-        on 1 sh -ec "$driver/volume unmount $pod; rm -r $driver ${drop_in%/*} /etc/cron.d/mine" &&
+        on 1 sh -ec "$driver/volume unmount $pod; rm -r ${drop_in%/*} /etc/cron.d/mine" &&
+        types_example 1 releases/from-flexvolume-csi-2 &&
         wait_until 60 on 1 sh -c '! systemctl list-units --no-legend "rgkvfs-volume@*" | grep .'
 }
 names_local_obstacles() {
