@@ -9,12 +9,15 @@
 #     DIR/fsstress    likewise
 #     DIR/sqlite      testfixture, and the folder test of the sources
 #     DIR/python      a prefix whose bin/python3 has its test package (Debian: libpython3.*-testsuite)
+#     DIR/git         its sources, built; the user nobody must be able to read them, and to reach OUT
 #
 # A suite prints a line for each case that did not pass: the case, how it ended, what it said, separated by tabs.
+# pjdfstest and git also print "passed" for every other case, so that their cases can be counted.
 # suites.known names the cases that are known to differ, each with its reason. Any other difference fails the test.
 # VOLUME=1 tests a volume: suites-volume.known applies, and a shared mount must then show what the suite has left.
 # PART=REGEX runs only the files whose name it matches. OUT=DIR keeps the output and the duration of each file.
-# JOBS=N runs N files of SQLite's and Python's tests at once (default 4, because they mostly wait on a mount).
+# JOBS=N runs N files of SQLite's, Python's and git's tests at once (default 4, because they mostly wait on a mount).
+# These three resume from the results in OUT. Remove OUT/SUITE.mount to repeat only the mount, or to change VOLUME.
 # LIMIT=SECONDS limits the whole run, and EACH=SECONDS one file.
 set -u
 export LC_ALL=C.UTF-8 TZ=UTC
@@ -29,13 +32,24 @@ bad() { printf '%s\t%s\t%s\n' "$1" "$2" "$3"; }
 # finished STATUS CASE: a case that hangs or crashes is bad, whatever it printed until then.
 finished() { [ "$1" -lt 124 ] || bad "$2" "status $1" "did not finish"; }
 
+# tap_cases FILE LOG: prints a line for each case in a log of the Test Anything Protocol.
+tap_cases() {
+    awk -v file="$1" -v OFS='\t' '/^1\.\.0( |$)/ { print file, "files skipped", $0 }
+        /^(not )?ok/ {
+            how = /^not.* # TODO/ ? "failed as the suite expects" : /^not/ ? "failed" : / # skip/ ? "skipped" : ""
+            n = /^not/ ? $3 : $2; sub(/^(not )?ok [0-9]+( - )?/, ""); gsub(/\t/, " ")
+            if (how) print file ":" n, how, $0; else print "passed" }' "$2"
+}
+
 # at_once FUNCTION FILE…: calls the function for each file, $jobs at a time, each in a temporary directory. The output
-# is in the order of the files.
+# is in the order of the files. A file that an earlier run has completed is not run again.
 at_once() {
     local file one=$1 n=0
     shift
     for file; do
         wanted "$file" || continue
+        n=$((n + 1))
+        ! grep -qs " $file\$" "$log/seconds" || continue
         while [ "$(jobs -rp | wc -l)" -ge "$jobs" ]; do wait -n; done
         (
             begin=$SECONDS
@@ -43,10 +57,9 @@ at_once() {
             cd .. && rm -rf "$file"
             echo "$((SECONDS - begin)) $file" >>"$log/seconds"
         ) &
-        n=$((n + 1))
     done
     wait
-    for file; do cat "$log/$file.bad" 2>/dev/null; done
+    for file; do ! wanted "$file" || cat "$log/$file.bad" || bad "$file" stopped "did not finish"; done
     echo "$n files"
 }
 
@@ -54,6 +67,8 @@ at_once() {
 run_pjdfstest() {
     local file n=0
     cp -r "$suite/tests" "$suite/pjdfstest" "$log/"
+    echo fs=EXT4 >>"$log/tests/conf" # Some cases run only on file systems that the suite knows by name.
+    sed -i 's/echo "ok 1"/echo "ok 1 # skip"/' "$log/tests/misc.sh" # The suite reports a skipped file as passed.
     [ -z "${NO_DEVICES:-}" ] || find "$log/tests" -name '*.t' \
         -exec sed -i '/for type[23]* in/s/ \(block\|char\)\>//g' {} +
     for file in $(cd "$log/tests" && find . -name '*.t' -printf '%P\n' | sort); do
@@ -62,8 +77,7 @@ run_pjdfstest() {
         finished $? "$file"
         sed -E 's/pjdfstest_[0-9a-f]{32,}/NAME/g; s/([0-9a-f]{40,}\/?)+/LONG/g; s/[0-9]{9,}/NUMBER/g' "$log/out" \
             >"$log/${file//\//-}"
-        awk -v file="$file" '/^not ok/ {
-            n = $3; sub(/^not ok [0-9]+( - )?/, ""); printf "%s:%s\tfailed\t%s\n", file, n, $0 }' "$log/${file//\//-}"
+        tap_cases "$file" "$log/${file//\//-}"
         n=$((n + 1))
     done
     echo "$n files"
@@ -207,6 +221,22 @@ run_python() {
         test_zipfile test_gzip test_import
 }
 
+# git's tests run as nobody, because they skip the cases about permissions for root. $log/test-results has the details.
+git_file() (
+    chown nobody . "$log"
+    root=$PWD
+    cd "$suite/t" || exit 1
+    PATH=/usr/bin:/bin TEST_OUTPUT_DIRECTORY_OVERRIDE=$log timeout -k 5 "$each" \
+        setpriv --reuid nobody --regid nogroup --clear-groups \
+        sh "./$1" --root="$root" --verbose-log --no-chain-lint --no-bin-wrappers >"$log/$1" 2>&1 </dev/null ||
+        grep -aq '^# failed [0-9]* among' "$log/$1" || bad "$1" stopped "did not finish"
+    tap_cases "$1" "$log/$1"
+)
+run_git() {
+    local files=("$suite"/t/t[0-9]*.sh)
+    at_once git_file "${files[@]##*/}"
+}
+
 # ---- on both ----
 
 suites_dir=${RGKVFS_SUITES:-}
@@ -242,6 +272,7 @@ run() (
     cp "$work/$1.$2" "$log/bad"
     tail -n 1 "$work/$1.$2" >"$work/$1.$2.ran"
     echo "$1, $2: $(cat "$work/$1.$2.ran") in $((SECONDS - begin)) s, $(grep -c "$tab" "$work/$1.$2") not passed"
+    ! grep -qx passed "$work/$1.$2" || sed '$d' "$work/$1.$2" | cut -f 2 | sort | uniq -c
 )
 
 # only_in A B: the lines of A whose case did not end the same way in B.
@@ -286,7 +317,7 @@ is_stored() { sync "$work/mount" && diff <(tree "$work/mount/$1") <(tree "$work/
 # calls_in LOG: a log of fsstress without the counts of blocks.
 calls_in() { sed -E 's/(\[-1 [0-9]+ [0-9]+ [0-9]+) [0-9]+/\1/g' "$1"; }
 
-[ $# != 0 ] || set -- pjdfstest ltp fsx fsstress sqlite python
+[ $# != 0 ] || set -- pjdfstest ltp fsx fsstress sqlite python git
 for name in "$@"; do
     [ -e "$suites_dir/$name" ] || { not_tried "$name: it is not in $suites_dir"; continue; }
     run "$name" local &
