@@ -107,7 +107,8 @@ _rgkvfs() {
     elif [[ $cur == -* ]]; then
         mapfile -t COMPREPLY < <(compgen -W "-o -f -d --help --version --json --verbose --cluster --config" -- "$cur")
     elif [ "$COMP_CWORD" = 1 ] || [ "$COMP_CWORD ${COMP_WORDS[1]}" = "2 help" ]; then
-        verbs=$("${COMP_WORDS[0]}" --help 2>/dev/null | sed -n '/^Commands/,/^$/s/^  .*   //p')
+        verbs=$("${COMP_WORDS[0]}" --help 2>/dev/null |
+            sed -n '/^Commands/,/^$/s/^  \([a-z]*\) .*/\1/p; /^More/,/^$/s/^  .*   //p')
         [ "$COMP_CWORD" = 1 ] || verbs+=" options"
         mapfile -t COMPREPLY < <(compgen -W "$verbs" -- "$cur"; compgen -d -- "$cur")
     else

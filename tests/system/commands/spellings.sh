@@ -126,7 +126,7 @@ done
 usage=$(run --help)
 check "the usage is short" test "$(wc -l <<<"$usage")" -le 40 -a "$(wc -L <<<"$usage")" -le 80
 check "it shows put, get and append" grep -Pzq ' > .* put: .*\n  cat .* get: .*\n.* >> .* append: ' <<<"$usage"
-described=$(sed -nE '/^Commands/,/^$/s/^  ([a-z]+)  +[a-z]+ .{30,}/\1/p' <<<"$usage" | xargs)
+described=$(sed -nE '/^Commands/,/^$/s/^  ([a-z]+)  +[a-z].{30,}/\1/p' <<<"$usage" | xargs)
 others=$(sed -n '/^More/,/^$/s/^  .*   //p' <<<"$usage" | xargs)
 check_same "it lists all commands" "$described $others" "$(xargs <<<"$commands")"
 check_same "it describes the everyday commands" "$described" \
@@ -141,6 +141,7 @@ done
 check "help options" says 0 "-o timeout=S" help options
 offered() { COMP_WORDS=("$work/rgkvfs" "$@") COMP_CWORD=$# COMP_LINE="" && _rgkvfs && echo "${COMPREPLY[*]}"; }
 check_same "bash completes a command" "$(offered se)" settled
+check_same "also an everyday one" "$(offered vol)" volume
 check_same "and a topic of help" "$(offered help op)" options
 mkdir help
 touch help/file
