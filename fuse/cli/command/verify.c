@@ -161,10 +161,18 @@ static int report_repair(struct bytes state)
     return COMMAND_OK;
 }
 
+/* True while a node has reported damage that the controller has not recorded. A repair would miss that damage. */
+static bool recording_goes_on(void *, struct bytes state, int) { return reply_line(state, "reported", NULL).len; }
+
 int command_repair(const struct invocation *in)
 {
     struct buf text = {0};
-    int code = command_read_file(in->mount, FILE_NAME, &text) ? COMMAND_OK : COMMAND_DOWN;
+    int code = COMMAND_OK, number = reply_await(in->mount, FILE_NAME, recording_goes_on, NULL, &text);
+    if (number) {
+        command_complain(in->mount, FILE_NAME, number);
+        buf_release(&text);
+        return COMMAND_DOWN;
+    }
     struct bytes state = buf_bytes(&text);
     bool force = in->given & ARG_FORCE;
     if (!force && has_repair(state, "risky") && !has_repair(state, "possible")) {
@@ -173,7 +181,7 @@ int command_repair(const struct invocation *in)
         print_findings(state, "repair", "");
         code = command_write_file(in->mount, FILE_NAME, (char *[]){force ? "repair force" : "repair"}, 1);
         code = code ? code : await(in->mount, repair_goes_on, report_repair);
-    } else if (!code) {
+    } else {
         puts("no member needs a repair; rgkvfs verify looks for faulty ones");
         code = report_damaged_files(in->mount, code, false);
     }

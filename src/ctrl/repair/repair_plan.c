@@ -339,12 +339,19 @@ bool repair_may_drop(const struct fleet *f, const struct copy_damage *d)
     return d->cause == DAMAGE_NO_ROOM || (d->cause == DAMAGE_CORRUPT && later_run_found_sound(f, d, m));
 }
 
+enum damage_cause repair_unrecorded_cause(const struct fleet *f, const struct ctrl_group *g,
+                                          const struct ctrl_member *m)
+{
+    const enum damage_cause cause = reported_cause(f, g, m);
+    const struct copy_damage *known = damages_find(damages_of(f), m->id);
+    return known && known->cause >= cause ? DAMAGE_CAUSE_COUNT : cause;
+}
+
 static struct ctrl_command next_note(const struct fleet *f, const struct ctrl_group *g)
 {
     ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n) {
-        struct copy_damage noted = {.gid = g->gid, .member = m->id, .cause = reported_cause(f, g, m)};
-        const struct copy_damage *known = damages_find(damages_of(f), m->id);
-        if (noted.cause != DAMAGE_CAUSE_COUNT && (!known || known->cause < noted.cause))
+        struct copy_damage noted = {.gid = g->gid, .member = m->id, .cause = repair_unrecorded_cause(f, g, m)};
+        if (noted.cause != DAMAGE_CAUSE_COUNT)
             return repair_command_for(REPAIR_NOTE, &noted);
     }
     return (struct ctrl_command){0};

@@ -36,6 +36,10 @@ bool repair_may_delete_table(const struct fleet *f, const struct copy_damage *d)
 bool repair_audit_may_succeed(const struct fleet *f, const struct ctrl_group *g, unsigned n_whole, bool differed);
 bool repair_may_drop(const struct fleet *f, const struct copy_damage *d); /* True if REPAIR_DROP is due. */
 unsigned repair_incidents(const struct fleet *f, uint64_t node); /* Damages and mends within DAMAGES_PERIOD_S. */
+/* Returns the cause of a damage that the member's node reports but the controller has not recorded yet. Returns
+ * DAMAGE_CAUSE_COUNT if there is no such damage. */
+enum damage_cause repair_unrecorded_cause(const struct fleet *f, const struct ctrl_group *g,
+                                          const struct ctrl_member *m);
 /* Returns the next command that needs no new audit, or a command with op 0. */
 struct ctrl_command repair_next_command(const struct fleet *f);
 struct ctrl_command repair_command_for(enum repair_action action, const struct copy_damage *d);

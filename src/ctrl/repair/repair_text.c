@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "base/array.h"
 #include "ctrl/plan/plan_state.h"
 #include "ctrl/verify/verify_text.h"
 
@@ -40,6 +41,15 @@ void repair_print_damage(const struct fleet *f, const struct copy_damage *d, str
         buf_printf(out, "; %s", stage);
 }
 
+/* Prints a line for each damage in the group that the controller has yet to record. A request for a repair applies
+ * only to recorded damages, so `rgkvfs repair` waits until these lines are gone. */
+static void print_unrecorded(const struct fleet *f, const struct ctrl_group *g, struct buf *out)
+{
+    ARRAY_FOR_EACH(const struct ctrl_member, m, g->members, g->n)
+        if (repair_unrecorded_cause(f, g, m) != DAMAGE_CAUSE_COUNT)
+            buf_printf(out, "reported group=%" PRIu64 " member=%" PRIu64 " addr=%s\n", g->gid, m->id, m->addr);
+}
+
 void repair_print(const struct fleet *f, struct buf *out)
 {
     const struct damages *all = f->plan->repairs.damages;
@@ -55,6 +65,8 @@ void repair_print(const struct fleet *f, struct buf *out)
         repair_print_damage(f, d, out);
         buf_printf(out, "\"\n");
     }
+    for (unsigned i = 0; all && ctrl_view_group_at(f->view, i, &g); i++)
+        print_unrecorded(f, &g, out);
 }
 
 bool repair_refuses_without_force(const struct fleet *f, struct buf *why)

@@ -4,7 +4,7 @@
 
 #include "ctrl/repair/repair_plan.h"
 
-void repair_print(const struct fleet *f, struct buf *out); /* A line for each open damage. */
+void repair_print(const struct fleet *f, struct buf *out); /* A line for each open or newly reported damage. */
 /* One sentence without a full stop: the member, the cause, and what the repair waits for. The damage is open. */
 void repair_print_damage(const struct fleet *f, const struct copy_damage *d, struct buf *out);
 /* True, with a sentence, if a plain `repair` would start nothing, and some damage needs `repair force`. */

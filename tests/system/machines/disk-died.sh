@@ -96,8 +96,13 @@ step "the logs are moved away" types_example 2 releases/replacing-copies-after '
 # The node has two copies, and the cluster may find the damage of each at another time. A repair exits with 1 if it
 # leaves the other copy damaged.
 advises_repair() { [[ $(on 3 rgkvfs status) = *$'\n    rgkvfs repair\n'* ]]; }
-repairs() { types_line 2 releases/replacing-copies-after 'rgkvfs repair' || [ $? = 1 ]; }
-step "the status advises a repair" wait_until 60 advises_repair
+names_damage() { [[ $(on 3 rgkvfs status --verbose) = *"has damaged files"* ]]; }
+repairs() {
+    local said
+    said=$(types_line 2 releases/replacing-copies-after 'rgkvfs repair') || [ $? = 1 ] || return 1
+    [[ $said = *"has damaged files"* ]] || { echo "$said" && false; }
+}
+step "the status names the damage" wait_until 60 names_damage
 step "the repair" repairs
 step "it replaces both copies, or is advised again" wait_until 120 eval 'are_replaced || advises_repair'
 are_replaced || step "the second repair" repairs

@@ -233,6 +233,23 @@ static void a_second_damage_stops_the_repair(void **state)
         strstr(buf_string(&f->text), "damaged group=101 member=1001 addr=b:1 repair=impossible cause=corrupt"));
 }
 
+static void a_damage_is_listed_before_it_is_recorded(void **state)
+{
+    struct fixture *f = *state;
+    f->damaged = B;
+    report(f);
+    struct fleet all = fleet(f);
+    repair_print(&all, &f->text);
+    assert_string_equal(buf_string(&f->text), "reported group=101 member=1001 addr=b:1\n");
+
+    assert_int_equal(run(f, next_command(f)), RGKV_OK);
+    all = fleet(f);
+    buf_clear(&f->text);
+    repair_print(&all, &f->text);
+    assert_non_null(strstr(buf_string(&f->text), "damaged group=101 member=1001 addr=b:1 repair=possible"));
+    assert_null(strstr(buf_string(&f->text), "reported"));
+}
+
 static void a_member_without_room_is_no_damage_of_the_disk(void **state)
 {
     struct fixture *f = *state;
@@ -504,6 +521,7 @@ int main(void)
         TEST(an_order_needs_a_request_and_a_sound_majority),
         TEST(an_order_waits_for_its_witnesses_and_expires),
         TEST(a_second_damage_stops_the_repair),
+        TEST(a_damage_is_listed_before_it_is_recorded),
         TEST(a_member_without_room_is_no_damage_of_the_disk),
         TEST(errors_delete_no_copy_and_failed_audits_back_off),
         TEST(an_audit_that_succeeds_delays_no_later_repair),
