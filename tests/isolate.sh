@@ -7,7 +7,8 @@
 case $1 in
 *tests/long/needrestart.sh | *tests/long/ordinary-days.sh | *tests/long/csi-*) exec "$@" ;; # They download packages.
 *tests/long/programs.sh | *tests/long/recipes-programs.sh | *tests/long/plugin-*) exec "$@" ;; # They install packages.
-*tests/long/guests.sh | *tests/long/file-systems.sh) exec "$@" ;; # They install packages, and download a kernel.
+# These install packages, and download a kernel.
+*tests/long/guests.sh | *tests/long/file-systems.sh | *tests/long/virtiofs.sh) exec "$@" ;;
 *tests/long/nfs.sh | *tests/long/samba-address.sh | *tests/long/lxc.sh) exec "$@" ;; # They install their servers.
 *tests/long/install.sh) exec "$@" ;; # It downloads Debian 13.
 *tests/long/mixed-cluster.sh | *tests/long/small-memory.sh) exec "$@" ;; # They download a system for arm64.
