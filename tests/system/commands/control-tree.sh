@@ -47,7 +47,8 @@ for words in 'config num=1' "group id=101 state=joined members=" 'group id=101 s
 done
 exec 8<"$c/events"
 timeout 1 cat <&8 >"$work/late"
-check "a reader gets what happens after its open" prints_nothing cat "$work/late"
+# On a busy machine, a member or a node may change its state in that second. Each line has its time, so it is unique.
+check "a reader gets no event from before its open" no_match -Fxf "$work/polled" "$work/late"
 exec 8<&-
 
 # ---- texts ----

@@ -82,7 +82,10 @@ check "and the tree is gone" test ! -e "$m/twice"
 
 # transactions ARGUMENT…: runs rgkvfs, and prints how many transactions it has sent, and how many of them have failed.
 transactions() {
-    rm -f "$work"/trace.* && strace -ff -qq -e trace=write -o "$work/trace" "$rgkvfs" "$@" || return 1
+    rm -f "$work"/trace.*
+    # LeakSanitizer does not work under strace.
+    ASAN_OPTIONS=${ASAN_OPTIONS:-}:detect_leaks=0 strace -ff -qq -e trace=write -o "$work/trace" "$rgkvfs" "$@" ||
+        return 1
     grep -hE '"(rm|put|if) ' "$work"/trace.* | awk '/= -1 / { failed++ } END { print NR, failed + 0 }'
 }
 if has strace "the counts of transactions"; then
