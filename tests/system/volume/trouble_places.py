@@ -25,15 +25,21 @@ def fill(path: str) -> None:
                 assert error.errno == errno.ENOSPC, f"the filler gets {error}"
 
 
+def open_synchronous(path: str, flags: int) -> int:
+    return os.open(path, flags | os.O_SYNC, 0o666)
+
+
 def has_room(directory: str) -> bool:
-    """Tries a new file. The pause keeps repeated tries from filling the disk."""
+    """Tries a new file. The pause keeps repeated tries from filling the disk.
+
+    Without O_SYNC a shared mount may buffer the write just before the disk is full, and fsync then waits for space.
+    """
     time.sleep(0.3)
     try:
-        with open(f"{directory}/probe", "wb") as file:
+        with open(f"{directory}/probe", "wb", opener=open_synchronous) as file:
             try:
                 file.write(bytes(1 << 20))
                 file.flush()
-                os.fsync(file.fileno())
             finally:
                 os.unlink(file.name)
         return True
