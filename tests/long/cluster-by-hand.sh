@@ -74,7 +74,7 @@ for i in 1 2 3; do
 done
 step "all nodes have the new secret" wait_until 60 details_say "all nodes that answer have the new key of the cluster"
 step "the old one is revoked" types_example 1 security/cluster-secret-stolen-2
-step "the stolen secret is refused" wait_until 60 is_refused /root/stolen
+step "the stolen secret is refused" is_refused /root/stolen
 step "no write has failed" writers_end_well
 step "all machines read" all reads_greeting
 

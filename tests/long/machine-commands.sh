@@ -1,6 +1,6 @@
 #!/bin/bash
 # The commands of rgkv-machines(7) and rgkv-growth(7) on four systems with sshd, and the installer's replacement of a
-# dead machine. machines-life.sh interrupts some of them, and has those that need more machines.
+# dead machine. machines-life.sh tests interrupted commands, and the commands that need more than four machines.
 set -euo pipefail
 . "$(dirname "$0")/../lib/install-lib.sh"
 names='s/third/kv3/; s/fourth/kv4/'

@@ -56,7 +56,9 @@ by_make() {
     mkdir -p "$work/$1/root/.build" && ln -sfn "$build" "$work/$1/root/.build/quickstart"
     types_line "$1" upgrade/upgrading-by-hand-1 'make -C .build/quickstart install' >/dev/null 2>&1
 }
-by_package() { # It also runs the clean-up command that the package prints.
+# by_package MACHINE: installs the packages, and runs the clean-up command that they print. A package restarts the node
+# only if it replaces an older package, which tests/long/install.sh covers.
+by_package() {
     cp "$packed"/deb/*.deb "$work/$1/root/"
     types_line "$1" upgrade/upgrading-by-hand-1 'dpkg -i' 's/.*# or: //' </dev/null >"$work/$1/dpkg" 2>&1 ||
         { cat "$work/$1/dpkg"; return 1; }
@@ -83,9 +85,9 @@ no_append_was_missed() {
     on 3 sh -c 'seq "$(cat /run/done)" | cmp - /mnt/kv/log && wc -l /mnt/kv/log'
 }
 step "no append failed or was lost" no_append_was_missed
-upgrade_mount() {
-    types_example "$1" upgrade/upgrading-by-hand-3 && on "$1" grep -q " $version" /mnt/kv/.ctrl/version &&
-        on "$1" grep -q hello /mnt/kv/greeting
+upgrade_mount() { # A file that was open before the upgrade can still be read.
+    on "$1" sh -ec "exec 3</mnt/kv/greeting; $(example upgrade/upgrading-by-hand-3)
+        grep -q hello <&3" && on "$1" grep -q " $version" /mnt/kv/.ctrl/version
 }
 step "the mounts are upgraded in place" all upgrade_mount
 mount_again() {
@@ -109,6 +111,15 @@ for i in 2 3; do
 done
 rename_key() { on "$1" mv /etc/rgkvfs/new /etc/rgkvfs/key; }
 step "the mounts get it" all rename_key
+# Reads a file without the key file or a setting that names it, and not as root, who needs no key on a
+# node's machine.
+reads_without_key() {
+    on 1 unshare --mount sh -ec "mount -t tmpfs none /etc/rgkvfs; mount -t tmpfs none /etc/default
+        timeout 60 setpriv --reuid nobody rgkvfs get --cluster=$all_old greeting" >"$work/said" 2>&1
+    said hello
+}
+step "a client without the key can still read" reads_without_key
 for i in 1 2 3; do step "node $i demands the key" options $i 's, --insecure --key /etc/rgkvfs/new,,'; done
+step "a client without the key is refused" eval '! reads_without_key >/dev/null && said "this cluster wants a key"'
 step "all is there" on 2 grep -q hello /mnt/kv/greeting
 echo "machines: all done"

@@ -15,6 +15,7 @@ check "it loads nothing from other hosts" no_match -rE '<(script|link|img)[^>]*(
 
 search() {
     chromium --headless --no-sandbox --disable-background-networking --user-data-dir="$work/browser" \
+        --no-proxy-server --host-resolver-rules='MAP * ~NOTFOUND' \
         --virtual-time-budget=10000 --dump-dom "file://$site/search.html?q=$1" 2>/dev/null |
         sed -n '/id="search-results"/,/<\/ul>/p'
 }
