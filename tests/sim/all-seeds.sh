@@ -5,6 +5,7 @@ sim=${top_builddir:-.}/rgkv-sim
 "$sim" --seeds 1..240 --seconds 6
 "$sim" --seeds 72002359 --seconds 6 # A removed copy stays beside a controller with one voter.
 "$sim" --seeds 75000830 --seconds 6 # A group retires while a removed copy is kept.
+"$sim" --seeds 120002553 --seconds 15 # The owner of a volume waits for the lease of a reader that is cut off.
 "$sim" --seeds 1 --moves 13
 "$sim" --scenario any_troubles --seeds 29..200
 # Rare combinations that have failed, each in about one of 10,000 seeds.

@@ -12,6 +12,7 @@
 
 #define SILENCE_US (LEASE_EXPIRY_US / 105 * 100) /* Clocks run up to 5 % fast. */
 #define SILENCE_WITH_JUMPS_US (6 * US_PER_S)
+#define FAILED_READER_US (2 * US_PER_S) /* The longest time for which a failed reader delays writers. */
 #define PATH_BYTES 64u
 
 struct reading {
@@ -245,10 +246,21 @@ static void fail_no_prefix(struct volume_mount *m, const struct kv_command *c)
 
 bool volumes_are_timed(const struct sim *s) { return s->volumes && s->volumes->sound_us != NEVER; }
 
+/* True if a reader has failed so recently that a change from that time may have waited for the reader's lease. Readers
+ * keep failing on a sound cluster, and all calls in the shard then wait: see rgkv-caching(7). */
+static bool may_wait_for_reader(const struct sim *s, uint64_t made_us)
+{
+    for (const struct sim_caller *c = s->callers; c < s->callers + s->n_callers; c++)
+        if (c->reader && (c->outage.mute || c->outage.deaf || c->outage.until_us + FAILED_READER_US > made_us))
+            return true;
+    return false;
+}
+
 static void check_delay(struct volume_mount *m, uint64_t made_us)
 {
     struct sim *s = m->sim;
-    if (made_us == NEVER || made_us < s->volumes->sound_us || !outage_is_over_since(m->caller, made_us))
+    if (made_us == NEVER || made_us < s->volumes->sound_us || !outage_is_over_since(m->caller, made_us) ||
+        may_wait_for_reader(s, made_us))
         return;
     s->counts.volume_timed_changes++;
     if (s->now_us > made_us + SAFE_US)
